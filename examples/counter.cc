@@ -122,6 +122,7 @@ bool StartServer(int id, Server* server) {
   const ptr<nuraft::state_mgr> state = std::make_shared<State>(id);
   hawser::Options options;
   options.cluster_id = "counter";
+  options.listen_address = "127.0.0.1:" + std::to_string(7100 + id);
   auto transport = hawser::NuRaftTransport::Create(options, state);
   if (!transport.ok()) {
     std::fprintf(stderr, "%s\n", transport.status().ToString().c_str());

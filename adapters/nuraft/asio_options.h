@@ -37,11 +37,13 @@
 #include <cstdint>
 #include <libnuraft/nuraft.hxx>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "adapters/nuraft/internal/listening.h"
 #include "adapters/nuraft/internal/peers.h"
 #include "adapters/nuraft/internal/version.h"
 #include "base/log.h"
@@ -94,13 +96,8 @@ inline Options NuRaftCompleteOptions(Options options, ::nuraft::state_mgr* state
   options.loop_mode = LoopMode::kPoll;  // NuRaftLoop polls.
   // A server that returns without a configuration must be found before it elects itself.
   options.tuning.redial_delay_ms_max = std::min(options.tuning.redial_delay_ms_max, kRedialMs);
-  const auto config = state_manager->load_config();
-  const auto self = config == nullptr ? nullptr : config->get_server(state_manager->server_id());
-  if (self != nullptr && !asio.custom_resolver_) {
-    const std::string address = NuRaftAddress(self->get_endpoint());
-    if (NuRaftListensAtEndpoint(options)) options.listen_address = address;
-    if (options.advertised_addresses.empty()) options.advertised_addresses = {address};
-  }
+  const std::optional<std::string> address = NuRaftOwnAddress(state_manager);
+  if (address.has_value() && !asio.custom_resolver_) NuRaftUseOwnAddress(*address, &options);
   return options;
 }
 

@@ -4,6 +4,7 @@
 // Lets the servers of a running NuRaft cluster change to Hawser one after the other, and back.
 // docs/nuraft.md describes the steps.
 //
+//   options.listen_address = "127.0.0.1:8001";  // NuRaft's port is 7001.
 //   auto asio = std::make_shared<nuraft::asio_service>(asio_options, logger);
 //   auto transport =
 //       hawser::NuRaftMigration::Create(options, state_manager, asio, asio_options, logger);
@@ -24,6 +25,7 @@
 #include <libnuraft/nuraft.hxx>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <system_error>
 #include <utility>
@@ -34,6 +36,7 @@
 #include "absl/strings/str_cat.h"
 #include "adapters/nuraft/asio_options.h"
 #include "adapters/nuraft/internal/compat_asio_probe.h"
+#include "adapters/nuraft/internal/listening.h"
 #include "adapters/nuraft/internal/stock_view.h"
 #include "adapters/nuraft/nuraft.h"
 #include "base/log.h"
@@ -55,9 +58,11 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
 
   // Opens both ports. `asio_options` are the options with which `asio` was created; Hawser uses
   // them as NuRaftTransport does. All servers need the same `port_distance`. Errors are those of
-  // NuRaftTransport::Create, InvalidArgument if `state_manager` has no endpoint of this server,
-  // fast_election is set or `asio_options` has a check that Hawser cannot make, and Unavailable if
-  // NuRaft's port is used.
+  // NuRaftTransport::Create, InvalidArgument if fast_election is set or `asio_options` has a check
+  // that Hawser cannot make, and Unavailable if NuRaft's port is used.
+  //
+  // Set listen_address, with NuRaft's port plus `port_distance`. Without it, a server that restarts
+  // while it joins gets InvalidArgument, because `state_manager` then has no endpoint for it.
   //
   // A server with callbacks for metadata uses Hawser only with servers that have also passed their
   // `asio_options`. It reaches the others through NuRaft's transport, and asks them again every
@@ -92,15 +97,18 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
   // The last step, when all servers have a NuRaftMigration: returns a NuRaftTransport at Hawser's
   // port of the migration, so the endpoints stay as they are. NuRaft's port stays closed, and
   // fast_election can be set. Servers can change to it one after the other, and back. There is a
-  // lease when the leader and a majority have changed. Arguments and errors are those of Create.
+  // lease when the leader and a majority have changed. Arguments and errors are those of Create,
+  // but a server without an endpoint starts as with NuRaftTransport::Create.
   static absl::StatusOr<std::shared_ptr<NuRaftTransport>> Finish(
       Options options, const ::nuraft::ptr<::nuraft::state_mgr>& state_manager,
       ::nuraft::asio_service::options asio_options, int port_distance = kPortDistance) {
     if (absl::Status status = Check(options, asio_options); !status.ok()) return status;
     const bool listens_at_endpoint = NuRaftListensAtEndpoint(options);
-    const absl::StatusOr<uint16_t> port = ChoosePorts(
-        state_manager.get(), asio_options.custom_resolver_ != nullptr, port_distance, &options);
-    if (!port.ok()) return port.status();
+    const bool own_resolver = asio_options.custom_resolver_ != nullptr;
+    if (own_resolver || NuRaftOwnAddress(state_manager.get()).has_value()) {
+      const auto port = ChoosePorts(state_manager.get(), own_resolver, port_distance, &options);
+      if (!port.ok()) return port.status();
+    }
     asio_options.custom_resolver_ = ShiftPorts(asio_options.custom_resolver_, port_distance);
     auto transport =
         NuRaftTransport::Open(std::move(options), state_manager, asio_options, listens_at_endpoint);
@@ -216,7 +224,10 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
         state_manager.get(), asio_options.custom_resolver_ != nullptr, port_distance, &options);
     if (!port.ok()) return port.status();
     // The probe takes any free port, because the server's might not be free again at once.
-    if (known == nullptr) asio_options.enable_ssl_ = NuRaftAsioProbe::ReportsSsl(asio.get(), 0);
+    if (known == nullptr) {
+      asio_options.enable_ssl_ = NuRaftAsioProbe::ReportsSsl(asio.get(), 0);
+      if (absl::Status status = Check(options, asio_options); !status.ok()) return status;
+    }
 
     asio_options.custom_resolver_ = ShiftPorts(asio_options.custom_resolver_, port_distance);
     auto transport =
@@ -260,29 +271,28 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
   }
 
   // Completes the addresses in `options`, and returns the port of NuRaft's transport. With
-  // `own_resolver`, endpoints are only names, and listen_address determines both ports.
+  // `own_resolver`, endpoints are only names. Then, and for a server without an endpoint,
+  // listen_address determines both ports.
   static absl::StatusOr<uint16_t> ChoosePorts(::nuraft::state_mgr* state_manager, bool own_resolver,
                                               int64_t distance, Options* options) {
     const auto no_port = [distance](const std::string& address) {
       return absl::InvalidArgumentError(absl::StrCat(
           "\"", address, "\" and port_distance ", distance, " do not give ports from 1 to 65535"));
     };
-    if (own_resolver) {
+    const std::optional<std::string> own = NuRaftOwnAddress(state_manager);
+    if (own_resolver || !own.has_value()) {
+      if (NuRaftListensAtEndpoint(*options)) {
+        return absl::InvalidArgumentError(absl::StrCat(
+            kNuRaftNoEndpoint, "; set listen_address, with NuRaft's port plus ", distance));
+      }
       const uint16_t port = Shifted(NuRaftEndpoint(options->listen_address).port, -distance);
       if (port == 0) return no_port(options->listen_address);
       return port;
     }
-    const auto config = state_manager->load_config();
-    const auto self = config == nullptr ? nullptr : config->get_server(state_manager->server_id());
-    if (self == nullptr) {
-      return absl::InvalidArgumentError("the configuration does not contain this server");
-    }
-    const NuRaftEndpoint endpoint(NuRaftAddress(self->get_endpoint()));
+    const NuRaftEndpoint endpoint(*own);
     const uint16_t hawser_port = Shifted(endpoint.port, distance);
-    if (hawser_port == 0) return no_port(self->get_endpoint());
-    const std::string address = absl::StrCat(endpoint.host, ":", hawser_port);
-    if (NuRaftListensAtEndpoint(*options)) options->listen_address = address;
-    if (options->advertised_addresses.empty()) options->advertised_addresses = {address};
+    if (hawser_port == 0) return no_port(*own);
+    NuRaftUseOwnAddress(absl::StrCat(endpoint.host, ":", hawser_port), options);
     return Shifted(endpoint.port, 0);
   }
 

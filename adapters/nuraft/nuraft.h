@@ -5,6 +5,7 @@
 //
 //   hawser::Options options;
 //   options.cluster_id = "orders";
+//   options.listen_address = "127.0.0.1:7001";
 //   auto transport = hawser::NuRaftTransport::Create(options, state_manager);
 //   if (!transport.ok()) ...
 //   auto* context =
@@ -37,6 +38,7 @@
 #include "adapters/nuraft/internal/forwards.h"
 #include "adapters/nuraft/internal/large_requests.h"
 #include "adapters/nuraft/internal/large_responses.h"
+#include "adapters/nuraft/internal/listening.h"
 #include "adapters/nuraft/internal/loop.h"
 #include "adapters/nuraft/internal/metadata.h"
 #include "adapters/nuraft/internal/peers.h"
@@ -107,10 +109,11 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
                               public std::enable_shared_from_this<NuRaftTransport>,
                               private RaftHandler {
  public:
-  // Opens the port. Uses the id of the server in `state_manager` as node_id. Its endpoint is the
-  // address for the other servers, and also the listen_address unless `options` contains another
-  // one. If the endpoint is not an address of this machine yet, the port is opened on all
-  // interfaces. Connections are accepted after listen or the first request of this server, so that
+  // Opens the port. Uses the id of the server in `state_manager` as node_id. Set listen_address:
+  // without it, the address follows from the server's endpoint (docs/nuraft.md), and a server that
+  // restarts while it joins has none. Such a server logs an error, and can only dial.
+  //
+  // Connections are accepted after listen or the first request of this server, so that
   // other servers wait until NuRaft can handle their requests. `asio` can contain callbacks for
   // metadata and a resolver; asio_options.h describes its other options. Errors are those of
   // Transport::Create, InvalidArgument if `asio` requires something that `options` does not
@@ -118,6 +121,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   static absl::StatusOr<std::shared_ptr<NuRaftTransport>> Create(
       Options options, const ::nuraft::ptr<::nuraft::state_mgr>& state_manager,
       const ::nuraft::asio_service::options& asio = {}) {
+    if (absl::Status status = NuRaftCheckOptions(options, asio); !status.ok()) return status;
     const bool listens_at_endpoint = NuRaftListensAtEndpoint(options);
     return Open(std::move(options), state_manager, asio, listens_at_endpoint);
   }
@@ -149,6 +153,9 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   // The lease is leadership_expiry_, and at most 5/6 of election_timeout_lower_bound_. There is
   // none if the expiry is negative, or above that timeout as by default. All servers need the same
   // parameters, and a NuRaftTransport with this method: it keeps them from voting within a lease.
+  //
+  // The clock of a paused virtual machine or a suspended system can stop, so that a replaced leader
+  // still has its lease afterwards. On such machines, commit an entry before each read instead.
   bool HasLease() const { return !migrates_ && servers_.HasLease(0); }
 
   class Group;
@@ -271,10 +278,10 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
         slow_appends_(&servers_, &own_timers_) {}
 
   // Implements Create. `listens_at_endpoint` is true unless the application has set listen_address.
+  // The options must have passed NuRaftCheckOptions.
   static absl::StatusOr<std::shared_ptr<NuRaftTransport>> Open(
       Options options, const ::nuraft::ptr<::nuraft::state_mgr>& state_manager,
       const ::nuraft::asio_service::options& asio, bool listens_at_endpoint) {
-    if (absl::Status status = NuRaftCheckOptions(options, asio); !status.ok()) return status;
     options = NuRaftCompleteOptions(std::move(options), state_manager.get(), asio);
     std::shared_ptr<NuRaftTransport> made(new NuRaftTransport(options, asio));
     if (!made->StartTimers() || !made->own_timers_.StartTimers() || !made->loop_.StartThreads()) {
@@ -282,8 +289,10 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     }
     // This option protects frames, but does not compare the CRCs that entries have from the log.
     options.checksums = options.checksums || asio.crc_on_entire_message_;
-    auto transport = Transport::Create(options, made.get());
     const LogScope scope = made->Scope();
+    auto transport = listens_at_endpoint
+                         ? NuRaftListenAtEndpoint(options, state_manager.get(), made.get())
+                         : Transport::Create(options, made.get());
     if (listens_at_endpoint && absl::IsUnavailable(transport.status())) {
       transport = NuRaftListenEverywhere(options, made.get(), transport.status());
     }

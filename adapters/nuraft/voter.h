@@ -16,6 +16,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "adapters/nuraft/internal/members.h"
+#include "adapters/nuraft/internal/occurrences.h"
 #include "adapters/nuraft/internal/peers.h"
 #include "adapters/nuraft/internal/timers.h"
 #include "adapters/nuraft/internals.h"
@@ -207,7 +208,7 @@ class NuRaftVoter : public std::enable_shared_from_this<NuRaftVoter> {
     const absl::Status status = NuRaftCheckFastElection(options_, params);
     if (status.ok()) return true;
     const LogScope scope(options_.node_id, &options_.log_sink);
-    if (LogThis(++long_leases_)) {
+    if (long_leases_.Count(absl::StrCat(consequence, status.message()))) {
       Log(LogLevel::kError, absl::StrCat("group ", group_, consequence, status.message()));
     }
     return false;
@@ -282,7 +283,7 @@ class NuRaftVoter : public std::enable_shared_from_this<NuRaftVoter> {
   const ::nuraft::ptr<::nuraft::raft_server> server_;
   // True from Forget until the server has a leader again. Changes only under mu_.
   std::atomic<bool> forgotten_{false};
-  uint64_t long_leases_ = 0;  // Used on the thread of the timers.
+  NuRaftOccurrences long_leases_;  // Used on the thread of the timers.
 
   std::mutex mu_;                                   // Guards the members below.
   NuRaftTimers* timers_;                            // Null after Detach.

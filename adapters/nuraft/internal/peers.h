@@ -16,6 +16,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "adapters/nuraft/internal/occurrences.h"
 #include "adapters/nuraft/internal/version.h"  // Refuses an old NuRaft before other errors do.
 #include "base/log.h"
 #include "transport/transport.h"
@@ -148,7 +149,7 @@ class NuRaftPeers {
     const std::lock_guard<std::mutex> lock(mu_);
     // The resolver can be slow, and NuRaftMigration would ask it for each request.
     peer->resolver_rounds = std::min(peer->resolver_rounds, 1);
-    if (resolved.empty() && LogThis(++resolver_errors_)) {
+    if (resolved.empty() && resolver_errors_.Count(absl::StrCat(address, " ", error))) {
       Log(LogLevel::kWarning,
           absl::StrCat("custom_resolver_ cannot resolve ", address, ": ", error));
     }
@@ -223,7 +224,7 @@ class NuRaftPeers {
     const std::lock_guard<std::mutex> lock(mu_);
     Peer* const peer = Find(node);
     if (peer->excluded_rounds > 0) return;
-    if (LogThis(++exclusions_)) {
+    if (exclusions_.Count(absl::StrCat(node, " ", reason))) {
       Log(LogLevel::kWarning, absl::StrCat("Hawser is not used with server ", node, ": ", reason));
     }
     peer->excluded_rounds = kExcludedRounds;
@@ -332,8 +333,8 @@ class NuRaftPeers {
   std::mutex mu_;  // Guards the members below.
   std::map<NodeId, Peer> peers_;
   uint64_t last_request_ = 0;
-  uint64_t resolver_errors_ = 0;
-  uint64_t exclusions_ = 0;
+  NuRaftOccurrences resolver_errors_;
+  NuRaftOccurrences exclusions_;
 };
 
 }  // namespace hawser

@@ -20,6 +20,7 @@
 #include "adapters/nuraft/internal/calls.h"
 #include "adapters/nuraft/internal/content.h"
 #include "adapters/nuraft/internal/memory.h"
+#include "adapters/nuraft/internal/occurrences.h"
 #include "adapters/nuraft/internal/open_requests.h"
 #include "adapters/nuraft/internal/order.h"
 #include "adapters/nuraft/internal/peers.h"
@@ -121,14 +122,15 @@ class NuRaftSender {
     return is_append && !request.log_entries().empty() ? Kind::kEntries : Kind::kOther;
   }
 
-  void Warn(std::atomic<uint64_t>* occurrences, absl::string_view text) const {
+  void Warn(NodeId node, absl::string_view reason, absl::string_view text) {
     const LogScope scope(options_.node_id, &options_.log_sink);
-    if (LogThis(++*occurrences)) Log(LogLevel::kWarning, text);
+    if (warnings_.Count(absl::StrCat(node, " ", reason))) Log(LogLevel::kWarning, text);
   }
 
   // Ends a request for which there is no room.
   void Refuse(const Outgoing& out, const char* why) {
-    Warn(&refusals_, absl::StrCat("a request to server ", out->call.node, " is not sent: ", why));
+    Warn(out->call.node, why,
+         absl::StrCat("a request to server ", out->call.node, " is not sent: ", why));
     if (out->request->get_type() != ::nuraft::client_request) {
       return out->finish(NotSent(why));
     }
@@ -238,7 +240,7 @@ class NuRaftSender {
       repetition = std::move(repetitions_.extract({out->call.node, out->call.group}).mapped());
     }
     if (result.status == CallStatus::kUnknownEndpoint) {
-      Warn(&earlier_servers_,
+      Warn(out->call.node, "earlier release",
            absl::StrCat("server ", out->call.node, " cannot receive a request of ",
                         CallBytes(out->call), " bytes, which is above message_bytes_max; upgrade ",
                         "Hawser on that server, or raise the option on both"));
@@ -304,8 +306,7 @@ class NuRaftSender {
   NuRaftPeers& peers_;
   NuRaftOpenRequests open_;
   Transport* transport_ = nullptr;
-  std::atomic<uint64_t> refusals_{0};
-  std::atomic<uint64_t> earlier_servers_{0};
+  NuRaftOccurrences warnings_;
   std::mutex mu_;
   // The followers to which a large request is on its way, and the repetition that waits, or null.
   // Guarded by mu_.
