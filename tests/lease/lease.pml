@@ -32,7 +32,7 @@ byte promoted;  /* The followers below this number are voters, and the others ar
 /* The leader. */
 byte support[FOLLOWERS];  /* How long the last response of each follower still counts. */
 bool has_restarted;
-bool has_offered;  /* A leader that continues its term after a restart must remember this. */
+bool has_offered;  /* No adapter stores this, so a restarted leader must begin a new term. */
 
 /* The network. */
 mtype under_way[FOLLOWERS] = nothing;

@@ -4,20 +4,19 @@
 //! variant of an untagged enum give the same bytes. openraft requires no `PartialEq`, but it requires `Debug`.
 
 use crate::encoding::{decode_first, encode};
-use crate::logging::warn;
+use crate::logging::{warn, Occurrences};
 use crate::version::log_id_of;
 use openraft::RaftTypeConfig;
 use serde::{de::DeserializeOwned, Serialize};
 use std::collections::HashSet;
 use std::fmt::{self, Debug, Write};
 use std::io;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The longest `Debug` output that is compared by default. Formatting megabytes would stall a debug build.
 const DEFAULT_TEXT_BYTES_MAX: usize = 16 << 10;
 
 /// The failed checks of the process. openraft repeats an append for as long as it fails.
-static FAILURES: AtomicU64 = AtomicU64::new(0);
+static FAILURES: Occurrences = Occurrences::new();
 
 /// Implements [`crate::Network::check_entries`].
 #[derive(Clone, Copy)]
@@ -69,14 +68,14 @@ impl EntryCheck {
         Ok(())
     }
 
-    /// Logs the first failed check and every hundredth. Returns an error if the value must not be sent.
+    /// Logs the first failure of each kind and every hundredth. Returns an error if the value must not be sent.
     fn report(self, subject: &str, error: &io::Error) -> io::Result<()> {
         let result =
             if self.refuses { "would arrive changed, and is not sent" } else { "may arrive changed" };
         let text = format!(
             "{subject} {result}: {error}; see \"Encoding\" in docs/openraft.md, and Network::check_entries"
         );
-        if FAILURES.fetch_add(1, Ordering::Relaxed).is_multiple_of(100) {
+        if FAILURES.count(&format!("{result}: {error}")) {
             warn(&text);
         }
         if self.refuses {
@@ -201,6 +200,7 @@ mod tests {
     use super::*;
     use serde::Deserialize;
     use std::collections::HashMap;
+    use std::sync::atomic::{AtomicU64, Ordering};
 
     fn passes(value: impl Debug + Serialize + DeserializeOwned) -> bool {
         EntryCheck::new(true).compare(&value, &encode(&value).unwrap()).is_ok()

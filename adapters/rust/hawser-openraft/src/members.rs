@@ -52,6 +52,9 @@ impl Members {
         let votes = members.iter().any(|(member, _)| member.votes && Some(member.node) == own_id);
         let own_address =
             members.iter().find(|(member, _)| Some(member.node) == own_id).and_then(|own| own.1);
+        if let Some(text) = own_address.and_then(|address| peers.port_warning(address)) {
+            warn(&text);
+        }
         let linked =
             members.iter().filter(|(member, _)| Some(member.node) != own_id && (votes || member.votes));
         for (member, _) in linked.clone() {

@@ -183,7 +183,7 @@ impl<D: AnySnapshot> Network<D> {
         Ok(Network {
             // The node has accepted this option.
             id: options.get("node_id").and_then(|id| id.parse().ok()).unwrap_or_default(),
-            peers: Arc::new(Peers::new(node.clone(), options.has_dialer())),
+            peers: Arc::new(Peers::new(node.clone(), &options)),
             handle: Arc::new(NetworkHandle),
             counting: Arc::new(Once::new()),
             node,

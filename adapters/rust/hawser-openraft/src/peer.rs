@@ -5,8 +5,9 @@ use crate::backlog::Backlogs;
 use crate::compat_large_entries::LargeEntryCheck;
 use crate::transfer::Transfers;
 use crate::window::Window;
-use hawser::Node;
+use hawser::{Node, Options};
 use std::collections::HashMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 
 /// Another node. It exists as long as a client or a membership uses it.
@@ -52,12 +53,27 @@ impl Drop for AddressUse {
 pub(crate) struct Peers {
     node: Node,
     has_dialer: bool,
+    /// True if the program has not said where the node listens, until that is reported.
+    lacks_port: AtomicBool,
     by_id: Mutex<HashMap<u64, Weak<Peer>>>,
 }
 
 impl Peers {
-    pub(crate) fn new(node: Node, has_dialer: bool) -> Self {
-        Peers { node, has_dialer, by_id: Mutex::default() }
+    pub(crate) fn new(node: Node, options: &Options) -> Self {
+        let has_dialer = options.has_dialer();
+        let lacks_port = AtomicBool::new(!has_dialer && options.get("listen_address").is_none());
+        Peers { node, has_dialer, lacks_port, by_id: Mutex::default() }
+    }
+
+    /// Returns a warning, once, if the peers dial `own_address` while the node has a port that the kernel chose.
+    pub(crate) fn port_warning(&self, own_address: &str) -> Option<String> {
+        let actual = self.node.address();
+        let differs = !own_address.is_empty() && own_address != actual;
+        (differs && self.lacks_port.swap(false, Ordering::Relaxed)).then(|| {
+            format!(
+                "this node is {own_address} in the membership, but listens on {actual}; set listen_address"
+            )
+        })
     }
 
     pub(crate) fn get(&self, id: u64) -> Arc<Peer> {
@@ -78,5 +94,22 @@ impl Peers {
         });
         by_id.insert(id, Arc::downgrade(&peer));
         peer
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::logging::DefaultHandler;
+
+    #[tokio::test]
+    async fn member_without_listen_address_is_warned_once() {
+        let peers = |options| Peers::new(Node::new(&options, DefaultHandler).unwrap(), &options);
+        let unset = peers(Options::new(1, "test"));
+        assert_eq!(unset.port_warning(&unset.node.address()), None);
+        assert!(unset.port_warning("first:7001").unwrap().contains("set listen_address"));
+        assert_eq!(unset.port_warning("first:7001"), None);
+        let chosen = peers(Options::new(1, "test").listen_address("127.0.0.1:0"));
+        assert_eq!(chosen.port_warning("first:7001"), None);
     }
 }

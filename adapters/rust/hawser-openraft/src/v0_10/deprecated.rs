@@ -23,7 +23,7 @@ impl<D: AnySnapshot> Network<D> {
     ///
     /// Unlike [`Network::start_raft`], this function sets nothing in the `Config`, and lets a restarted voter vote
     /// at once. If you use `ReadPolicy::LeaseRead`, wait for one lease before you create the Raft, and do not call
-    /// `trigger().elect`.
+    /// `trigger().elect`. With the feature `alpha`, also turn off `enable_leader_restore`.
     ///
     /// # Errors
     ///

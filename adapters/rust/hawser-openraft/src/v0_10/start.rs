@@ -18,6 +18,9 @@ impl<D: AnySnapshot> Network<D> {
     /// `trigger().elect` wins no election within a lease. If your type of node has no address, call
     /// [`hawser::Node::set_peer`] for all members.
     ///
+    /// With the feature `alpha`, lease reads need `enable_leader_restore` to be off. This function turns it off if
+    /// `config` leaves it open and has an election timer.
+    ///
     /// With the option `fast_election`, the Raft takes part in fast elections:
     ///
     /// - `enable_pre_vote` is on and `enable_leader_restore` is off, if `config` leaves them open.
@@ -42,6 +45,11 @@ impl<D: AnySnapshot> Network<D> {
     {
         if self.elects_fast() {
             settings::complete(self.node(), &mut config)?;
+        }
+        // A leader of the alpha would resume its term and its lease, although its offer of the leadership from
+        // `shutdown` can still arrive. Without an election timer, though, nothing else may give the group a leader.
+        if cfg!(feature = "alpha") && config.enable_tick && config.enable_elect {
+            config.enable_leader_restore.get_or_insert(false);
         }
         if self.is_served() {
             return Err(ServeError::GroupInUse(self.group));

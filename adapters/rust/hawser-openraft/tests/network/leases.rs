@@ -2,16 +2,16 @@
 
 use crate::appends::{client_of, ended};
 use crate::cluster::MemRaft;
-use crate::process::{config, processes, until, Process, LONG_MS, PATIENCE, VOTERS};
+use crate::process::{config, processes, until, Network, Process, LONG_MS, PATIENCE, VOTERS};
 use crate::proxy::Proxy;
-use hawser::Evidence;
+use hawser::{Evidence, Options};
 use hawser_openraft::ServeError;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::network::{RPCOption, RaftNetworkV2};
 use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, VoteRequest};
 use openraft::testing::log_id;
 use openraft::{Config, Entry, EntryPayload, Membership, ReadPolicy, Snapshot, Vote};
-use openraft_memstore::{ClientRequest, IntoMemClientRequest, TypeConfig};
+use openraft_memstore::{new_mem_store, ClientRequest, IntoMemClientRequest, TypeConfig};
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
@@ -260,6 +260,24 @@ async fn transfer_ends_lease() {
     assert!(!leader.has_lease().await);
     drop(offer);
     until("the successor", || two.raft.is_leader()).await;
+}
+
+/// An offer of the leadership from before the restart can still arrive, so its term must have no lease again.
+#[tokio::test]
+async fn restarted_leader_does_not_continue_its_term() {
+    let (log, state_machine) = new_mem_store();
+    let mut terms = Vec::new();
+    for _ in 0..2 {
+        let network = Network::new(Options::new(1, "test")).unwrap();
+        let raft = network.start_raft(Config::default(), log.clone(), state_machine.clone()).await.unwrap();
+        if terms.is_empty() {
+            raft.initialize(BTreeSet::from([1])).await.unwrap();
+        }
+        until("a leader", || raft.is_leader()).await;
+        terms.push(term_of(&raft).await);
+        network.shutdown(PATIENCE).await;
+    }
+    assert!(terms[0] < terms[1], "{terms:?}");
 }
 
 async fn transfer_of_this_term() {
