@@ -76,6 +76,11 @@ int hawser_raft_io_set_fast_election(struct raft_io* io, const char* fast_electi
   return 0;
 }
 
+const char* hawser_raft_io_failure(struct raft_io* io) {
+  const hawser::libraft::RaftNetwork* const network = hawser::libraft::NetworkOf(io);
+  return network->has_failed() ? network->failure().c_str() : nullptr;
+}
+
 void hawser_raft_io_close(struct raft_io* io) { hawser::libraft::CloseRaftIo(io); }
 
 struct raft_io* hawser_raft_io_disk(struct raft_io* io) {

@@ -38,23 +38,24 @@
  * 21 MiB. A single server refuses entries for some milliseconds after its start, until its disk has
  * prepared a segment.
  *
+ * A server that cannot store its log, its term, its vote or its leader's snapshot logs the reason
+ * and closes its streams. Its open requests end with RAFT_LEADERSHIPLOST, and can still be
+ * committed by the next leader. See hawser_raft_io_failure.
+ *
  * Snapshots. The leader and the follower each hold a snapshot in memory once, in addition to what
  * raft_uv needs to compress it. A transfer ends only if it makes no progress for libraft's
  * install_snapshot_timeout, so there is no need to change that. It continues after a lost
  * connection, and under a new leader whose snapshot has the same index and term. With libraft 0.15,
  * a newer snapshot replaces it. The leader logs its start, its progress once a minute, and its end.
  *
- * If a follower cannot store or restore a snapshot, both servers log that. The follower then needs
+ * If a follower cannot restore a snapshot, both servers log that. The follower then needs
  * a newer snapshot or a restart, and with libraft 0.22 a restart. The leader remembers what a
  * server has acknowledged. If that server has lost its data and the leader's snapshot is not newer,
  * libraft 0.15 brings it up to date only after install_snapshot_timeout.
  *
  * Closing. raft_close runs all outstanding send callbacks with RAFT_CANCELED, closes the streams,
  * waits for outstanding writes, and then runs its own callback. With fast_election, the other
- * voters then elect at once, unless the leadership was transferred before.
- *
- * A transport cannot work around one bug of libraft 0.15: a disk error while several writes are
- * outstanding truncates the log twice. */
+ * voters then elect at once, unless the leadership was transferred before. */
 
 #include <stdint.h> /* NOLINT(modernize-deprecated-headers): for C */
 
@@ -111,6 +112,11 @@ int hawser_raft_io_set_fast_election(struct raft_io* io, const char* fast_electi
  * RAFT_IOERR if an address is in use or the admin server is not installed, with a description in
  * io->errmsg. */
 int hawser_raft_io_start_admin(struct raft_io* io, const char* options);
+
+/* Returns NULL, or why the disk of `io` has failed. Such a server takes no part in its cluster any
+ * more: close it, and start it again when the disk works. The text is valid until
+ * hawser_raft_io_close. Also works for a raft_io of the C++ interface. */
+const char* hawser_raft_io_failure(struct raft_io* io);
 
 /* Frees the resources of `io`. Call it inside or after the callback of raft_close, or right after
  * raft_init if that failed. */

@@ -31,12 +31,6 @@ bool IsReadyToElect(raft* server) {
   return server->state != RAFT_UNAVAILABLE && server->last_stored >= raft_last_index(server);
 }
 
-void ForgetLeader(raft* follower) {
-  auto& leader = follower->follower_state.current_leader;
-  leader.id = 0;
-  if (leader.address != nullptr) raft_free(std::exchange(leader.address, nullptr));
-}
-
 // Ends the election timeout of a follower or candidate. Its next tick chooses a new timeout.
 void ExpireElectionTimer(raft* server) {
   if (server->state == RAFT_FOLLOWER) {
@@ -47,6 +41,12 @@ void ExpireElectionTimer(raft* server) {
 }
 
 }  // namespace
+
+void ForgetLeader(raft* follower) {
+  auto& leader = follower->follower_state.current_leader;
+  leader.id = 0;
+  if (leader.address != nullptr) raft_free(std::exchange(leader.address, nullptr));
+}
 
 void LeaderWatch::OnCampaign(uint64_t term) {
   if (loss_.has_value() && loss_->of_leader.term == term) loss_->stage = Stage::kChosen;

@@ -68,6 +68,9 @@ class LeaderWatch {
   std::optional<raft_time> elected_ms_;    // When this server has last succeeded a lost leader.
 };
 
+// Makes `follower` a server that knows no leader.
+void ForgetLeader(raft* follower);
+
 }  // namespace hawser::libraft
 
 #endif  // HAWSER_ADAPTERS_LIBRAFT_LEADER_WATCH_H_

@@ -3,12 +3,16 @@
 #include <algorithm>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "adapters/libraft/disk_guard.h"
 #include "adapters/libraft/raft_network.h"
+#include "adapters/libraft/segment_files.h"
+#include "adapters/libraft/write_queue.h"
 #include "base/log.h"
 
 namespace hawser::libraft {
@@ -20,22 +24,25 @@ namespace {
 // prepare handle sends the messages of libraft before libuv sleeps.
 //
 // libraft calls the functions of `outer`. Most of them call the function of the same name of
-// `disk`. raft_uv calls the tick callback with `disk`, which forwards it to `outer`.
+// `disk`. raft_uv calls the tick callback with `disk`, which forwards it to `outer`. Writes pass
+// a DiskGuard in front of `disk`, whose functions the application can replace, and a WriteQueue
+// behind it.
 //
 // Created by InitRaftIo and owned by `outer->impl` until CloseRaftIo. Must be used on the thread
 // that runs the libuv loop.
 class RaftIo {
  public:
   RaftIo(raft_io* outer, uv_loop_t* loop, const RaftIoOptions& options)
-      : outer_(outer), loop_(loop), network_(outer, options) {}
+      : outer_(outer),
+        loop_(loop),
+        network_(outer, options),
+        guard_(outer, disk(), &network_, [this](absl::string_view why) { OnDiskFailure(why); }) {}
 
   int InitDisk(const char* directory);
   void FillOuter();
 
   int Init(raft_id id, const char* address);
   int Start(unsigned msecs, raft_io_tick_cb tick, raft_io_recv_cb receive);
-  int Append(raft_io_append* request, const raft_entry* entries, unsigned n,
-             raft_io_append_cb callback);
   // Requests to close. BeforeSleep closes everything and then calls `callback`, because `callback`
   // may free libraft and raft_uv and must not run inside them.
   void Close(raft_io_close_cb callback) { close_callback_ = callback; }
@@ -43,7 +50,7 @@ class RaftIo {
   raft_io* disk() { return &disk_.io; }
   RaftNetwork* network() { return &network_; }
 
-  // Returns `status`, a result of raft_uv. If it is an error, copies raft_uv's error message.
+  // Returns `status`, a result of raft_uv. If it is an error, moves raft_uv's error message.
   int ForwardStatus(int status);
   static RaftIo* Of(raft_io* io) { return static_cast<RaftIo*>(io->impl); }
 
@@ -55,41 +62,37 @@ class RaftIo {
   };
   static RaftIo* OwnerOf(raft_io* disk) { return reinterpret_cast<Disk*>(disk)->owner; }
 
-  // A write to disk that has not completed.
-  struct DiskAppend {
-    raft_io_append request;
-    RaftIo* io;
-    raft_io_append* original_request;
-    raft_io_append_cb callback;
-    MemoryCharge charge;
-  };
-
   int Fail(const absl::Status& status);
   int CheckLengths(const raft_entry* entries, unsigned n);
   int WatchTransport();
   void BeforeSleep();
+  void OnDiskFailure(absl::string_view why);
+  void Withdraw();
   void ContinueClosing();
-  void CloseNetwork();
+  void StopNetwork();
+  void CloseDisk();
+  bool takes_part() const { return close_callback_ == nullptr && !network_.has_failed(); }
 
   raft_io* const outer_;
   uv_loop_t* const loop_;
   std::string directory_;
   Disk disk_{};
-  decltype(raft_io::append) unchecked_append_ = nullptr;  // The function of raft_uv.
+  std::optional<WriteQueue> queue_;
   uint64_t refused_appends_ = 0;
   // raft_uv requires a transport; this one does nothing.
   raft_uv_transport no_transport_{};
   RaftNetwork network_;
+  DiskGuard guard_;
   uv_prepare_t prepare_{};
   uv_idle_t idle_{};           // Keeps libuv from sleeping while the transport polls.
   uv_poll_t* poll_ = nullptr;  // Deleted by libuv's close callback.
   raft_io_tick_cb tick_ = nullptr;
+  raft_io_recv_cb receive_ = nullptr;
 
   raft_io_close_cb close_callback_ = nullptr;
-  int disk_appends_ = 0;
   bool disk_closing_ = false;
   bool disk_closed_ = false;
-  bool network_closed_ = false;
+  bool network_stopped_ = false;
 };
 
 // Sets the error message of a raft or a raft_io.
@@ -113,13 +116,24 @@ int RaftIo::InitDisk(const char* directory) {
   const int status = raft_uv_init(&disk_.io, loop_, directory, &no_transport_);
   if (status != 0) return status;
   directory_ = directory;
-  // The check is a part of the disk, so it does not apply if the application replaces the log.
-  unchecked_append_ = disk_.io.append;
+  // The check and the queue are parts of the disk, so they do not apply if the application replaces
+  // the log.
+  queue_.emplace(disk(), directory_, [this](absl::string_view why) { OnDiskFailure(why); });
   disk_.io.append = [](raft_io* disk, raft_io_append* request, const raft_entry* entries,
                        unsigned n, raft_io_append_cb callback) {
     RaftIo* const self = OwnerOf(disk);
     const int checked = self->CheckLengths(entries, n);
-    return checked != 0 ? checked : self->unchecked_append_(disk, request, entries, n, callback);
+    if (checked == 0) self->queue_->Append(request, entries, n, callback);
+    return checked;
+  };
+  disk_.io.truncate = [](raft_io* disk, raft_index index) {
+    OwnerOf(disk)->queue_->Truncate(index);
+    return 0;
+  };
+  disk_.io.snapshot_put = [](raft_io* disk, unsigned trailing, raft_io_snapshot_put* request,
+                             const raft_snapshot* snapshot, raft_io_snapshot_put_cb callback) {
+    OwnerOf(disk)->queue_->PutSnapshot(trailing, request, snapshot, callback);
+    return 0;
   };
   return 0;
 }
@@ -134,16 +148,14 @@ int RaftIo::CheckLengths(const raft_entry* entries, unsigned n) {
   const std::string why = absl::StrCat("cannot store an entry of ", odd->buf.len,
                                        " bytes: pad entries to a multiple of 8 bytes");
   SetErrorMessage(disk(), why);
-  if (LogThis(++refused_appends_)) {
-    const Options* const options = network_.transport_options();
-    const LogScope log(options->node_id, &options->log_sink);
-    Log(LogLevel::kError, absl::StrCat("libraft: ", why));
-  }
+  if (LogThis(++refused_appends_)) network_.LogError(why);
   return RAFT_INVALID;
 }
 
 int RaftIo::ForwardStatus(int status) {
-  if (status != 0) SetErrorMessage(outer_, disk_.io.errmsg);
+  if (status == 0) return 0;
+  SetErrorMessage(outer_, disk_.io.errmsg);
+  SetErrorMessage(disk(), "");
   return status;
 }
 
@@ -175,7 +187,7 @@ int RaftIo::WatchTransport() {
   poll_->data = this;
   uv_poll_start(poll_, UV_READABLE, [](uv_poll_t* handle, int, int) {
     auto* const self = static_cast<RaftIo*>(handle->data);
-    if (self->close_callback_ == nullptr) self->network_.Turn();
+    if (self->takes_part()) self->network_.Turn();
   });
   return 0;
 }
@@ -184,10 +196,12 @@ void RaftIo::BeforeSleep() {
 #ifdef HAWSER_LIBRAFT_0_22
   outer_->capacity = disk_.io.capacity;  // A leader without capacity refuses entries.
 #endif
-  if (close_callback_ == nullptr && network_.HasWork()) network_.TurnBeforeSleep();
-  // Turn runs callbacks of libraft, which may have called Close.
-  if (close_callback_ == nullptr) network_.BeforeSleep(tick_);
+  queue_->BeforeSleep(network_.disk_capacity()->segment_bytes());
+  if (takes_part() && network_.HasWork()) network_.TurnBeforeSleep();
+  // Turn runs callbacks of libraft, which may have called Close, or failed to write.
+  if (takes_part()) network_.BeforeSleep(tick_);
   if (close_callback_ != nullptr) return ContinueClosing();
+  if (network_.has_failed()) return Withdraw();
   if (network_.polls()) {
     uv_idle_start(&idle_, [](uv_idle_t*) {});
   } else {
@@ -197,15 +211,17 @@ void RaftIo::BeforeSleep() {
 
 int RaftIo::Start(unsigned msecs, raft_io_tick_cb tick, raft_io_recv_cb receive) {
   tick_ = tick;
+  SetErrorMessage(disk(), "");  // Loading leaves a message even if it succeeds.
   if (absl::Status status = network_.Start(receive); !status.ok()) {
     // raft_start does not copy the message of the raft_io.
     SetErrorMessage(static_cast<raft*>(outer_->data), status.message());
     return Fail(status);
   }
+  receive_ = receive;
   if (const int status = WatchTransport(); status != 0) return status;
   const auto on_tick = [](raft_io* disk) {
     RaftIo* const self = OwnerOf(disk);
-    if (self->close_callback_ != nullptr) return;
+    if (!self->takes_part()) return;
     self->network_.BeforeTick();
     self->tick_(self->outer_);
   };
@@ -215,43 +231,55 @@ int RaftIo::Start(unsigned msecs, raft_io_tick_cb tick, raft_io_recv_cb receive)
   return ForwardStatus(status);
 }
 
-int RaftIo::Append(raft_io_append* request, const raft_entry* entries, unsigned n,
-                   raft_io_append_cb callback) {
-  auto append = std::make_unique<DiskAppend>();
-  *append = {{append.get(), nullptr}, this, request, callback, network_.received_entries()};
-  const auto done = [](raft_io_append* written, int status) {
-    const std::unique_ptr<DiskAppend> ended(static_cast<DiskAppend*>(written->data));
-    --ended->io->disk_appends_;
-    ended->callback(ended->original_request, status);
-  };
-  const int status = ForwardStatus(disk_.io.append(disk(), &append->request, entries, n, done));
-  if (status != 0) return status;
-  ++disk_appends_;
-  append.release();  // NOLINT(bugprone-unused-return-value): `done` has it.
-  return 0;
+void RaftIo::OnDiskFailure(absl::string_view why) {
+  if (network_.has_failed()) return;
+  queue_->Stop();
+  const std::optional<uint64_t> room = FreeBytesOf(directory_);
+  network_.Fail(absl::StrCat("the disk has failed: ", why, " (", directory_,
+                             room ? absl::StrCat(", ", *room >> 20, " MiB free)") : ")"));
 }
 
-void RaftIo::CloseNetwork() {
-  network_closed_ = true;
+// Takes a server whose disk has failed out of its cluster. The application may still use the
+// transport, which therefore lives until raft_close.
+void RaftIo::Withdraw() {
+  if (!network_stopped_) {
+    if (receive_ != nullptr) guard_.StopServer(receive_);
+    StopNetwork();
+    // raft_uv 0.22 needs another turn of the loop for the callbacks of the failed requests.
+    uv_idle_start(&idle_, [](uv_idle_t* idle) { uv_idle_stop(idle); });
+    return;
+  }
+  network_.Turn();
+  CloseDisk();
+}
+
+void RaftIo::StopNetwork() {
+  network_stopped_ = true;
   uv_idle_stop(&idle_);
   if (poll_ != nullptr) {
     uv_close(reinterpret_cast<uv_handle_t*>(std::exchange(poll_, nullptr)),
              [](uv_handle_t* handle) { delete reinterpret_cast<uv_poll_t*>(handle); });
   }
-  network_.Close();
+  network_.Stop();
 }
 
-// Closes the disk only after all its writes have completed. If two writes were canceled, libraft
-// 0.15 would truncate its log twice, the second time at an index after its end.
+void RaftIo::CloseDisk() {
+  if (!queue_->MayClose() || std::exchange(disk_closing_, true)) return;
+  queue_->Stop();
+  // raft_uv 0.15 may call this callback twice, the second time right after the first.
+  disk_.io.close(disk(), [](raft_io* disk) { OwnerOf(disk)->disk_closed_ = true; });
+}
+
+// Closes a disk that works only after all its appends have completed.
 void RaftIo::ContinueClosing() {
-  if (!network_closed_) CloseNetwork();
+  if (!network_stopped_) StopNetwork();
+  network_.Close();
   network_.Turn();
-  if (!disk_closing_ && disk_appends_ == 0) {
-    disk_closing_ = true;
-    // raft_uv 0.15 may call this callback twice, the second time right after the first.
-    disk_.io.close(disk(), [](raft_io* disk) { OwnerOf(disk)->disk_closed_ = true; });
-  }
+  if (guard_.open_appends() == 0 || network_.has_failed()) CloseDisk();
   if (!disk_closed_) return;
+  queue_->Cancel();
+  if (guard_.open_appends() > 0) return;  // The application has replaced the log.
+  guard_.ReleaseWrites();
   uv_prepare_stop(&prepare_);
   // The last callback can free both handles, so they are closed one after the other.
   uv_close(reinterpret_cast<uv_handle_t*>(&idle_), [](uv_handle_t* idle) {
@@ -292,14 +320,17 @@ void RaftIo::FillOuter() {
   outer_->load = &OfDisk<&raft_io::load>::Call;
   outer_->bootstrap = &OfDisk<&raft_io::bootstrap>::Call;
   outer_->recover = &OfDisk<&raft_io::recover>::Call;
-  outer_->set_term = &OfDisk<&raft_io::set_term>::Call;
-  outer_->set_vote = &OfDisk<&raft_io::set_vote>::Call;
+  outer_->set_term = [](raft_io* io, raft_term term) { return Of(io)->guard_.SetTerm(term); };
+  outer_->set_vote = [](raft_io* io, raft_id server) { return Of(io)->guard_.SetVote(server); };
   outer_->append = [](raft_io* io, raft_io_append* request, const raft_entry* entries, unsigned n,
                       raft_io_append_cb callback) {
-    return Of(io)->Append(request, entries, n, callback);
+    return Of(io)->ForwardStatus(Of(io)->guard_.Append(request, entries, n, callback));
   };
-  outer_->truncate = &OfDisk<&raft_io::truncate>::Call;
-  outer_->snapshot_put = &OfDisk<&raft_io::snapshot_put>::Call;
+  outer_->truncate = [](raft_io* io, raft_index index) { return Of(io)->guard_.Truncate(index); };
+  outer_->snapshot_put = [](raft_io* io, unsigned trailing, raft_io_snapshot_put* request,
+                            const raft_snapshot* snapshot, raft_io_snapshot_put_cb callback) {
+    return Of(io)->guard_.PutSnapshot(trailing, request, snapshot, callback);
+  };
   outer_->snapshot_get = &OfDisk<&raft_io::snapshot_get>::Call;
 #ifndef HAWSER_LIBRAFT_0_22
   outer_->async_work = &OfDisk<&raft_io::async_work>::Call;

@@ -170,7 +170,7 @@ absl::Status RaftNetwork::Start(raft_io_recv_cb receive) {
 void RaftNetwork::Send(raft_io_send* request, const raft_message& message,
                        raft_io_send_cb callback) {
   SendRequest* const opened = requests_.Open(request, callback, message.server_id);
-  if (transport_ == nullptr) {
+  if (transport_ == nullptr || has_failed()) {
     requests_.Finish(opened, RAFT_CANCELED);
   } else if (message.server_address == nullptr) {
     // A follower of libraft 0.15 reports the end of a write even if it knows no leader any more.
@@ -389,15 +389,34 @@ void RaftNetwork::BeforeSleep(raft_io_tick_cb tick) {
   leader_watch_.Advance(transport_.get(), tick);
 }
 
-void RaftNetwork::Close() {
+void RaftNetwork::Fail(absl::string_view why) {
+  failure_ = std::string(why);
+  LogError(absl::StrCat(why, "; this server takes no part in the cluster until it is restarted"));
   if (transport_ == nullptr) return;
-  transport_->Resign();  // raft_close has ended libraft.
+  RaftView view;
+  view.alarm = failure_;
+  transport_->SetRaftView(std::move(view));
+  transport_->Wake();
+}
+
+void RaftNetwork::LogError(absl::string_view text) const {
+  const LogScope log(options_.transport.node_id, &options_.transport.log_sink);
+  Log(LogLevel::kError, absl::StrCat("libraft: ", text));
+}
+
+void RaftNetwork::Stop() {
+  if (transport_ == nullptr) return;
+  transport_->Resign();
   large_entry_sender_.Clear();
   transport_->Stop(absl::ZeroDuration());
   requests_.Cancel();
   while (requests_.Fire()) {
   }
   snapshot_installer_.Clear();
+  receive_ = nullptr;
+}
+
+void RaftNetwork::Close() {
   admin_.reset();
   transport_.reset();
 }
@@ -438,7 +457,7 @@ void RaftNetwork::LogDropped(NodeId from, absl::string_view what, absl::string_v
 void RaftNetwork::OnMessage(NodeId from, GroupId group, const MessageView& view, Lease lease) {
   raft_message message;
   MemoryCharge charge;
-  if (!ReadWithinMemory(from, group, view, &message, &charge)) return;
+  if (has_failed() || !ReadWithinMemory(from, group, view, &message, &charge)) return;
   received_ = true;
   if (message.type == RAFT_IO_INSTALL_SNAPSHOT) return ReceiveSnapshotInMessage(message);
   if (message.type == RAFT_IO_APPEND_ENTRIES) return ReceiveAppend(&message, std::move(charge));
@@ -453,6 +472,7 @@ void RaftNetwork::OnMessage(NodeId from, GroupId group, const MessageView& view,
 }
 
 void RaftNetwork::ReceiveAppend(raft_message* message, MemoryCharge charge) {
+  if (has_failed()) return FreeRaftMessage(message);
   const NodeId from = message->server_id;
   const raft_term term = message->append_entries.term;
   matched_log_.OnAppend(message->append_entries);

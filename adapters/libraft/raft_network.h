@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <string>
 #include <utility>
 
 #include "absl/container/flat_hash_map.h"
@@ -31,7 +32,7 @@ namespace hawser::libraft {
 // cannot send the response. The callback of a message that Hawser refused runs in the next Turn.
 //
 // There is one per raft_io, which owns it. It owns the Transport from Open to Close. Must be used
-// on the thread that runs the libuv loop; callbacks of libraft run only inside Turn and Close.
+// on the thread that runs the libuv loop; callbacks of libraft run only inside Turn and Stop.
 class RaftNetwork final : public RaftHandler {
  public:
   // `io` is the raft_io that was passed to raft_init. It must outlive this object.
@@ -65,8 +66,16 @@ class RaftNetwork final : public RaftHandler {
   // election. Has the conditions of LeaderWatch::Advance.
   void BeforeSleep(raft_io_tick_cb tick);
 
+  // Logs `why` the server cannot go on, and shows it in the status. Sends no further message.
+  void Fail(absl::string_view why);
+  bool has_failed() const { return !failure_.empty(); }
+  const std::string& failure() const { return failure_; }
+  void LogError(absl::string_view text) const;
+
   // Stops the transport and runs the callbacks of all outstanding requests with RAFT_CANCELED. Must
-  // not be called inside a function of libraft or a callback of Hawser.
+  // not be called inside a function of libraft or a callback of Hawser. libraft must have ended.
+  void Stop();
+  // Destroys the transport and its admin server, after Stop.
   void Close();
 
   // Returns nullptr before Open and after Close.
@@ -141,6 +150,7 @@ class RaftNetwork final : public RaftHandler {
   SnapshotInstaller snapshot_installer_;
   LeaderWatch leader_watch_;
   MatchedLog matched_log_;
+  std::string failure_;
   bool sent_ = false;
   bool polls_ = false;
   // The index of the last entry that was passed to the transport for each server.

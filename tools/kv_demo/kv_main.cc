@@ -64,6 +64,13 @@ int Fail(absl::string_view words) {
   return 1;
 }
 
+// Prints `line`, and returns the exit code.
+int Print(const std::string& line) {
+  if (std::printf("%s\n", line.c_str()) >= 0 && std::fflush(stdout) == 0) return 0;
+  std::perror("kv: cannot write the output");
+  return 1;
+}
+
 bool ParseServers(const std::string& text, std::map<raft_id, KvServerOptions::Member>* members) {
   for (absl::string_view server : absl::StrSplit(text, ',', absl::SkipEmpty())) {
     const std::vector<std::string> id_and_addresses = absl::StrSplit(server, '=');
@@ -131,7 +138,7 @@ int ShowStatus(const std::vector<std::string>& addresses) {
   for (const std::string& address : addresses) {
     const absl::StatusOr<std::string> response = AskServer(address, "status", absl::Seconds(2));
     const std::string text = response.ok() ? *response : std::string(response.status().message());
-    std::printf("%s\n", text.c_str());
+    if (Print(text) != 0) return 1;
   }
   return 0;
 }
@@ -149,8 +156,7 @@ int Main(const std::vector<std::string>& words) {
   const absl::StatusOr<std::string> response = AskLeader(
       addresses, absl::StrJoin(words, " "), absl::Seconds(absl::GetFlag(FLAGS_patience_seconds)));
   if (!response.ok()) return Fail(response.status().message());
-  std::printf("%s\n", response->c_str());
-  return 0;
+  return Print(*response);
 }
 
 }  // namespace

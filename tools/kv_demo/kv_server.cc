@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_split.h"
+#include "adapters/libraft/hawser_raft_io.h"
 #include "tools/kv_demo/kv.pb.h"
 
 namespace hawser::kv {
@@ -16,6 +17,9 @@ namespace {
 
 constexpr size_t kLineBytesMax = 2 * 1024 * 1024;
 constexpr int kBacklog = 128;
+constexpr uint64_t kDiskCheckMs = 100;
+// How long the server waits for raft_uv to close a disk that has failed.
+constexpr uint64_t kDiskCloseMs = 5000;
 
 constexpr const char* kRoles[] = {"unavailable", "follower", "candidate", "leader"};
 
@@ -82,7 +86,10 @@ KvServer::~KvServer() = default;
 
 absl::Status KvServer::Run() {
   signal(SIGPIPE, SIG_IGN);
-  uv_loop_init(&loop_);
+  signal(SIGXFSZ, SIG_IGN);
+  if (const int status = uv_loop_init(&loop_); status != 0) {
+    return absl::InternalError(absl::StrCat("cannot create the event loop: ", uv_strerror(status)));
+  }
   uv_timer_init(&loop_, &report_timer_);
   report_timer_.data = this;
   if (absl::Status status = OpenRaft(); !status.ok()) return status;
@@ -91,9 +98,22 @@ absl::Status KvServer::Run() {
   forwarder_ = std::make_unique<PutForwarder>(
       &loop_, &raft_,
       [this](const PutOnce& request, PutEnd end) { Execute(request, std::move(end)); });
+  uv_timer_init(&loop_, &disk_timer_);
+  disk_timer_.data = this;
+  const auto check = [](uv_timer_t* timer) { static_cast<KvServer*>(timer->data)->CheckDisk(); };
+  uv_timer_start(&disk_timer_, check, kDiskCheckMs, kDiskCheckMs);
   uv_run(&loop_, UV_RUN_DEFAULT);
   uv_loop_close(&loop_);
-  return absl::OkStatus();
+  return disk_status_;
+}
+
+void KvServer::CheckDisk() {
+  const char* const failure = hawser_raft_io_failure(&io_);
+  if (failure == nullptr) return;
+  disk_status_ = absl::InternalError(failure);
+  const auto give_up = [](uv_timer_t* timer) { uv_stop(timer->loop); };
+  uv_timer_start(&disk_timer_, give_up, kDiskCloseMs, 0);
+  Stop();
 }
 
 absl::Status KvServer::OpenAdmin() {
@@ -162,6 +182,8 @@ void KvServer::Close() {
   admin_.reset();  // The transport ends with raft_close.
   raft_close(&raft_, [](raft* closed) {
     auto* const self = static_cast<KvServer*>(closed->data);
+    self->CheckDisk();
+    uv_close(Base(&self->disk_timer_), nullptr);
     libraft::CloseRaftIo(&self->io_);
     // Closes clients that have not sent a request yet, and clients that have not read the response.
     const auto hang_up = [](uv_handle_t* handle, void* listener) {
@@ -206,8 +228,8 @@ void KvServer::Reply(Client* client, const std::string& text) {
   client->out = text + "\n";
   client->write.data = client;
   const uv_buf_t buffer = uv_buf_init(&client->out[0], static_cast<unsigned>(client->out.size()));
-  uv_write(&client->write, Stream(&client->socket), &buffer, 1,
-           [](uv_write_t* write, int) { static_cast<Client*>(write->data)->Close(); });
+  const auto done = [](uv_write_t* write, int) { static_cast<Client*>(write->data)->Close(); };
+  if (uv_write(&client->write, Stream(&client->socket), &buffer, 1, done) != 0) client->Close();
 }
 
 void KvServer::Respond(Client* client, absl::string_view line) {

@@ -59,7 +59,8 @@ class KvServer {
   KvServer(const KvServer&) = delete;
   KvServer& operator=(const KvServer&) = delete;
 
-  // Runs until SIGINT or SIGTERM. A leader then hands over its leadership before it ends.
+  // Runs until SIGINT or SIGTERM. A leader then hands over its leadership before it ends. Returns
+  // an error if the disk fails.
   absl::Status Run();
 
  private:
@@ -77,6 +78,8 @@ class KvServer {
   absl::Status Bootstrap();
   absl::Status OpenAdmin();
   absl::Status Listen();
+  // Stops the server if its disk has failed.
+  void CheckDisk();
   void Stop();
   void Close();
 
@@ -124,6 +127,8 @@ class KvServer {
   raft_io io_{};
   raft_fsm fsm_{};
   std::unique_ptr<admin::AdminServer> admin_;
+  uv_timer_t disk_timer_{};
+  absl::Status disk_status_;
   uv_timer_t report_timer_{};
   TimeHistogram commit_times_;           // From raft_apply until the entry is applied.
   TimeHistogram reported_commit_times_;  // Those that the last ReportStatus has considered.
@@ -134,7 +139,7 @@ class KvServer {
   std::set<std::string> proposed_ids_;  // The ids of all Proposals.
   std::unique_ptr<PutForwarder> forwarder_;
   std::unique_ptr<Handover> handover_;
-  bool closing_ = false;  // A signal has arrived, and the server refuses requests.
+  bool closing_ = false;  // The server stops, and refuses requests.
 };
 
 }  // namespace hawser::kv

@@ -61,6 +61,7 @@ class RaftNode {
   bool leads() const { return running() && raft_state(raft_.get()) == RAFT_LEADER; }
   raft_id id() const { return id_; }
   const std::string& address() const { return address_; }
+  const std::string& directory() const { return directory_; }
   raft* server() { return raft_.get(); }
   raft_io* io() { return &io_; }
   const std::vector<std::string>& applied() const { return applied_; }

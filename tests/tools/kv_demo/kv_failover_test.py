@@ -3,6 +3,7 @@
 import contextlib
 import os
 import re
+import resource
 import runpy
 import select
 import signal
@@ -71,6 +72,25 @@ class KvFailoverTest(unittest.TestCase):
         self.assertEqual(cluster.client("get", "first"), (0, "value 1"))
         cluster.processes[leader].send_signal(signal.SIGCONT)
         cluster.await_alike(4)
+
+    def test_leader_whose_disk_fails_ends_with_the_reason_and_loses_no_put(self):
+        cluster, leader, _ = self.start("--fast_election=on")
+        cluster.put("large", "x" * 200000)
+        resource.prlimit(cluster.processes[leader].pid, resource.RLIMIT_FSIZE, (1 << 17, 1 << 17))
+        cluster.put("second", "2")
+        self.assertEqual(cluster.processes[leader].wait(timeout=60), 1)
+        self.assertIn("kv: the disk has failed: cannot write the log", log_of(cluster, leader))
+        cluster.start(leader)
+        cluster.put("third", "3")
+        cluster.await_alike(4)
+
+    def test_client_fails_if_it_cannot_write_its_output(self):
+        address = self.serve(lambda _, connection: connection.sendall(b"server 1: leader\n"))
+        with open("/dev/full", "wb") as full:
+            done = subprocess.run([KV, f"--servers=1=-/{address}", "status"], stdout=full,
+                                  stderr=subprocess.PIPE, timeout=60, check=False)
+        self.assertEqual(done.returncode, 1)
+        self.assertIn(b"No space left", done.stderr)
 
     def test_repeated_put_is_applied_once(self):
         cluster, leader, followers = self.start("--fast_election=direct")

@@ -1,0 +1,193 @@
+#include "adapters/libraft/write_queue.h"
+
+#include <utility>
+
+#include "absl/status/status.h"
+#include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
+#include "adapters/libraft/segment_files.h"
+
+namespace hawser::libraft {
+namespace {
+
+// Half of a default segment. raft_uv cannot load an append of more than 262,144 entries, so each
+// entry also counts with the size of a raft_entry.
+constexpr size_t kJoinedBytesMax = size_t{4} << 20;
+// raft_uv does not report the end of a truncation.
+constexpr raft_time kTruncationMs = 2000;
+// raft_uv 0.15 can lose or delay a truncation while it stores a snapshot.
+#ifdef HAWSER_LIBRAFT_0_22
+constexpr bool kTruncatesDuringSnapshot = true;
+#else
+constexpr bool kTruncatesDuringSnapshot = false;
+#endif
+
+size_t BytesOfEntries(const raft_entry* entries, unsigned n) {
+  size_t bytes = n * sizeof(raft_entry);
+  for (unsigned i = 0; i < n; ++i) bytes += entries[i].buf.len;
+  return bytes;
+}
+
+bool NamesFailedWrite(absl::string_view message) {
+  return absl::StartsWith(message, "write failed") || absl::StartsWith(message, "short write") ||
+         absl::StartsWith(message, "io_submit");
+}
+
+}  // namespace
+
+std::string DiskErrorOf(const raft_io& disk, int status) {
+  absl::string_view message = disk.errmsg;
+  if (message.empty()) return raft_strerror(status);
+  int error = 0;
+  if (absl::ConsumePrefix(&message, "write failed: ") && absl::SimpleAtoi(message, &error)) {
+    char text[RAFT_ERRMSG_BUF_SIZE];
+    return uv_strerror_r(error, text, sizeof text);
+  }
+  return disk.errmsg;
+}
+
+WriteQueue::WriteQueue(raft_io* disk, std::string directory, OnFailure on_failure)
+    : disk_(disk),
+      functions_(*disk),
+      directory_(std::move(directory)),
+      on_failure_(std::move(on_failure)) {
+  append_.data = this;
+  put_.data = this;
+}
+
+void WriteQueue::Append(raft_io_append* request, const raft_entry* entries, unsigned n,
+                        raft_io_append_cb callback) {
+  request->cb = callback;
+  waiting_.push_back({request, entries, n});
+  if (next_index_ != 0) next_index_ += n;
+  Continue();
+}
+
+void WriteQueue::Truncate(raft_index index) {
+  if (index == next_index_) return;  // libraft 0.22 truncates before each append.
+  next_index_ = index;
+  waiting_.emplace_back().index = index;
+  Continue();
+}
+
+void WriteQueue::PutSnapshot(unsigned trailing, raft_io_snapshot_put* request,
+                             const raft_snapshot* snapshot, raft_io_snapshot_put_cb callback) {
+  request->cb = callback;
+  Write& write = waiting_.emplace_back();
+  write.put = request;
+  write.snapshot = snapshot;
+  write.trailing = trailing;
+  if (trailing == 0) next_index_ = snapshot->index + 1;
+  Continue();
+}
+
+void WriteQueue::Continue() {
+  while (!stopped_ && !waiting_.empty() && joined_.empty() && !installs_snapshot()) {
+    if (waiting_.front().append != nullptr) return StartAppends();
+    const bool is_snapshot = waiting_.front().put != nullptr;
+    if (snapshot_.put != nullptr && (is_snapshot || !kTruncatesDuringSnapshot)) return;
+    is_snapshot ? StartSnapshot() : StartTruncation();
+  }
+}
+
+void WriteQueue::StartAppends() {
+  entries_.clear();
+  size_t bytes = 0;
+  for (; !waiting_.empty() && waiting_.front().append != nullptr; waiting_.pop_front()) {
+    const Write& write = waiting_.front();
+    bytes += BytesOfEntries(write.entries, write.n);
+    if (bytes > kJoinedBytesMax && !joined_.empty()) break;
+    entries_.insert(entries_.end(), write.entries, write.entries + write.n);
+    joined_.push_back(write.append);
+  }
+  started_ms_ = disk_->time(disk_);
+  const auto done = [](raft_io_append* append, int status) {
+    static_cast<WriteQueue*>(append->data)->OnAppended(status);
+  };
+  const auto n = static_cast<unsigned>(entries_.size());
+  const int status = functions_.append(disk_, &append_, entries_.data(), n, done);
+  if (status != 0) Fail(status);
+}
+
+void WriteQueue::OnAppended(int status) {
+  if (status != 0) return Fail(status);
+  if (unconfirmed_truncation_ != 0) {
+    const absl::Status truncated =
+        ConfirmTruncation(directory_, std::exchange(unconfirmed_truncation_, 0));
+    if (!truncated.ok()) return on_failure_(truncated.message());
+  }
+  ended_.swap(joined_);
+  Continue();  // The disk works while libraft applies the entries.
+  for (raft_io_append* request : ended_) request->cb(request, 0);
+  ended_.clear();
+}
+
+void WriteQueue::StartTruncation() {
+  unconfirmed_truncation_ = waiting_.front().index;
+  waiting_.pop_front();
+  if (const int status = functions_.truncate(disk_, unconfirmed_truncation_); status != 0) {
+    Fail(status);
+  }
+}
+
+void WriteQueue::StartSnapshot() {
+  const auto done = [](raft_io_snapshot_put* put, int status) {
+    auto* const self = static_cast<WriteQueue*>(put->data);
+    self->snapshot_ended_ = true;
+    self->snapshot_.put->cb(self->snapshot_.put, status);
+  };
+  const Write& write = waiting_.front();
+  const int status = functions_.snapshot_put(disk_, write.trailing, &put_, write.snapshot, done);
+  if (status != 0) return Fail(status);
+  started_ms_ = disk_->time(disk_);
+  snapshot_ = write;
+  waiting_.pop_front();
+}
+
+void WriteQueue::Fail(int status) {
+  on_failure_(absl::StrCat("cannot write the log: ", DiskErrorOf(*disk_, status)));
+}
+
+void WriteQueue::BeforeSleep(uint64_t segment_bytes) {
+  if (stopped_) return;
+  // raft_uv 0.22 leaves only a message after a failed write, and crashes when it tries again.
+  if (!joined_.empty() && NamesFailedWrite(disk_->errmsg)) return Fail(RAFT_IOERR);
+  if (std::exchange(snapshot_ended_, false)) {
+    snapshot_ = {};
+    Continue();
+  }
+  CheckRoom(segment_bytes);
+}
+
+// If raft_uv 0.22 cannot create a segment or a snapshot, it silently tries again every 5 s.
+void WriteQueue::CheckRoom(uint64_t segment_bytes) {
+#ifdef HAWSER_LIBRAFT_0_22
+  constexpr raft_time kOneRetryMs = 6000;
+  constexpr raft_time kManyRetriesMs = 60000;
+  const bool awaits_segment = !joined_.empty() && disk_->capacity == 0;
+  if (stopped_ || !(awaits_segment || installs_snapshot()) || waited_ms() < kOneRetryMs) return;
+  // A snapshot that is being written has taken its room already, so its size proves nothing.
+  if (FreeBytesOf(directory_).value_or(segment_bytes) < segment_bytes) {
+    on_failure_("cannot write the log: no space left on device");
+  } else if (awaits_segment && waited_ms() >= kManyRetriesMs) {
+    on_failure_("cannot write the log: no segment could be created for a minute");
+  }
+#endif
+}
+
+bool WriteQueue::MayClose() const {
+  return unconfirmed_truncation_ == 0 || joined_.empty() || waited_ms() >= kTruncationMs;
+}
+
+void WriteQueue::Cancel() {
+  for (raft_io_append* request : std::exchange(joined_, {})) request->cb(request, RAFT_CANCELED);
+  for (; !waiting_.empty(); waiting_.pop_front()) {
+    const Write& write = waiting_.front();
+    if (write.append != nullptr) write.append->cb(write.append, RAFT_CANCELED);
+    if (write.put != nullptr) write.put->cb(write.put, RAFT_CANCELED);
+  }
+}
+
+}  // namespace hawser::libraft

@@ -1,0 +1,276 @@
+// Lets the writes of real servers fail.
+
+#include <sys/resource.h>
+
+#include <csignal>
+#include <filesystem>
+#include <mutex>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/base/config.h"
+#include "absl/strings/match.h"
+#include "adapters/libraft/hawser_raft_io.h"
+#include "gtest/gtest.h"
+#include "tests/adapters/libraft/raft_cluster.h"
+
+#ifdef ABSL_HAVE_ADDRESS_SANITIZER
+#include <sanitizer/lsan_interface.h>
+#endif
+
+namespace hawser::libraft {
+namespace {
+
+constexpr size_t kDiskKib = 1024;
+
+// Lets the kernel refuse what the process writes beyond an offset of any file.
+class FileLimit {
+ public:
+  explicit FileLimit(size_t bytes) : handler_(std::signal(SIGXFSZ, SIG_IGN)) {
+    EXPECT_EQ(getrlimit(RLIMIT_FSIZE, &usual_), 0);
+    const rlimit limit = {bytes, usual_.rlim_max};
+    EXPECT_EQ(setrlimit(RLIMIT_FSIZE, &limit), 0);
+  }
+  ~FileLimit() {
+    EXPECT_EQ(setrlimit(RLIMIT_FSIZE, &usual_), 0);
+    std::signal(SIGXFSZ, handler_);
+  }
+
+ private:
+  void (*const handler_)(int);
+  rlimit usual_{};
+};
+
+class FailingDiskTest : public RaftClusterTest {
+ protected:
+  FailingDiskTest() {
+    settings_.segment_bytes = 4096 * kDiskKib;
+    settings_.io.transport.cluster_id = "cluster-test";
+    settings_.io.transport.log_sink = [this](const LogLine& line) {
+      const std::lock_guard<std::mutex> lock(mu_);
+      log_.append(line.text.data(), line.text.size()).append("\n");
+    };
+  }
+  void TearDown() override { nodes_.clear(); }
+
+  RaftNode* StartCluster() {
+    MakeCluster(settings_);
+    RaftNode* const leader = AwaitLeader();
+    Commit(leader, 3);
+    ExpectAllApplied();
+    return leader;
+  }
+
+  RaftNode* StartAlone() {
+    nodes_.push_back(std::make_unique<RaftNode>(&loop_, 1, settings_));
+    nodes_[0]->Start(All());
+#ifdef HAWSER_LIBRAFT_0_22
+    raft_set_capacity_threshold(nodes_[0]->server(), 0);
+#endif
+    return AwaitLeader();
+  }
+
+  bool AwaitLog(const std::string& text) {
+    return loop_.RunUntil([&] {
+      const std::lock_guard<std::mutex> lock(mu_);
+      return absl::StrContains(log_, text);
+    });
+  }
+
+  void AwaitSecondSegment(RaftNode* node) {
+    const std::string path = node->directory() + "/open-2";
+    std::error_code error;
+    EXPECT_TRUE(loop_.RunUntil(
+        [&] { return std::filesystem::file_size(path, error) == settings_.segment_bytes; }));
+  }
+
+  void Propose(RaftNode* leader, const std::string& command) {
+    EXPECT_TRUE(leader->Apply(command, [this](int status) { results_.push_back(status); }));
+  }
+
+  void ExpectWithdrawn(RaftNode* node, const std::string& why) {
+    ASSERT_TRUE(AwaitLog("the disk has failed: " + why));
+    EXPECT_EQ(TransportOf(node->io())->Describe().raft_view.alarm,
+              hawser_raft_io_failure(node->io()));
+    const auto is_apart = [&] {
+      for (RaftNode* other : All()) {
+        hawser_raft_io_stream stream = {};
+        if (other->running()) hawser_raft_io_describe(other->io(), node->id(), &stream);
+        if (stream.up != 0) return false;
+      }
+      return node->leader() == 0;
+    };
+    EXPECT_TRUE(loop_.RunUntil(is_apart)) << Streams();
+    EXPECT_FALSE(node->Apply("too late"));
+  }
+
+  // Expects that all servers agree after a restart of `node`, and have the committed commands.
+  void ExpectRecovery(RaftNode* node) {
+    node->Stop();
+    node->Start();
+    EXPECT_EQ(hawser_raft_io_failure(node->io()), nullptr);
+    RaftNode* const leader = AwaitLeader();
+    const std::vector<std::string> committed = commands_;
+    Commit(leader, 1);
+    commands_ = leader->applied();
+    ASSERT_GT(commands_.size(), committed.size());
+    EXPECT_TRUE(std::equal(committed.begin(), committed.end(), commands_.begin()));
+    ExpectAllApplied();
+  }
+
+  // Lets the next append of `node` reach the disk, and then report an error.
+  static void FailNextAppend(RaftNode* node) {
+    static decltype(raft_io::append) usual;
+    static raft_io_append_cb done;
+    usual = DiskOf(node->io())->append;
+    DiskOf(node->io())->append = [](raft_io* disk, raft_io_append* request,
+                                    const raft_entry* entries, unsigned n, raft_io_append_cb cb) {
+      disk->append = usual;
+      done = cb;
+      return usual(disk, request, entries, n, [](raft_io_append* r, int) { done(r, RAFT_IOERR); });
+    };
+  }
+
+  template <typename... Arguments>
+  static int NoSpace(Arguments...) {
+    return RAFT_NOSPACE;
+  }
+
+  RaftNode::Settings settings_;
+  std::vector<int> results_;
+  struct raft_transfer transfer_ = {};
+
+ private:
+  std::mutex mu_;
+  std::string log_;
+};
+
+TEST_F(FailingDiskTest, LeaderGivesNoIndexToTwoEntries) {
+  RaftNode* const leader = StartCluster();
+  FailNextAppend(leader);
+  Propose(leader, "is sent.");
+  Propose(leader, "follows.");
+  ExpectWithdrawn(leader, "cannot write the log: I/O error");
+  EXPECT_TRUE(loop_.RunUntil([&] { return results_.size() == 2; }));
+  ExpectRecovery(leader);
+}
+
+TEST_F(FailingDiskTest, RequestsEndWhenTheDiskRefusesAnAppend) {
+  RaftNode* const node = StartAlone();
+  DiskOf(node->io())->append = &NoSpace;
+  Propose(node, "refused.");
+  Propose(node, "follows.");
+  ExpectWithdrawn(node, "cannot write the log");
+  EXPECT_TRUE(loop_.RunUntil([&] { return results_.size() == 2; }));
+  EXPECT_EQ(results_, std::vector<int>(2, RAFT_LEADERSHIPLOST));
+  EXPECT_TRUE(node->applied().empty());
+}
+
+TEST_F(FailingDiskTest, FollowerLeavesUntilItsRestart) {
+  RaftNode* const leader = StartCluster();
+  RaftNode* const follower = FollowerOf(leader);
+  FailNextAppend(follower);
+  Commit(leader, 50);
+  ExpectWithdrawn(follower, "cannot write the log");
+  ExpectRecovery(follower);
+}
+
+TEST_F(FailingDiskTest, CandidateThatCannotStoreItsVoteAsksForNone) {
+  RaftNode* const leader = StartCluster();
+  RaftNode* const follower = FollowerOf(leader);
+  DiskOf(follower->io())->set_vote = &NoSpace;
+  ASSERT_EQ(raft_transfer(leader->server(), &transfer_, follower->id(), nullptr), 0);
+  ExpectWithdrawn(follower, "cannot store the vote");
+  EXPECT_NE(leader->server()->voted_for, follower->id());
+}
+
+TEST_F(FailingDiskTest, TransferEndsWhenTheLeaderCannotStoreTheNextTerm) {
+  RaftNode* const leader = StartCluster();
+  DiskOf(leader->io())->set_term = &NoSpace;
+  const auto done = [](struct raft_transfer* transfer) { transfer->data = transfer; };
+  ASSERT_EQ(raft_transfer(leader->server(), &transfer_, 0, done), 0);
+  ExpectWithdrawn(leader, "cannot store the term");
+  EXPECT_TRUE(loop_.RunUntil([&] { return transfer_.data != nullptr; }));
+}
+
+TEST_F(FailingDiskTest, FollowerThatCannotStoreItsSnapshotLeaves) {
+  settings_.snapshot_threshold = 16;
+  settings_.snapshot_trailing = 2;
+  RaftNode* const leader = StartCluster();
+  RaftNode* const follower = FollowerOf(leader);
+  follower->Stop();
+  Commit(leader, 20);
+  ASSERT_TRUE(loop_.RunUntil([&] { return SnapshotIndexOf(*leader->server()) > 0; }));
+  follower->Start();
+  DiskOf(follower->io())->snapshot_put = &NoSpace;
+#ifdef ABSL_HAVE_ADDRESS_SANITIZER
+  const __lsan::ScopedDisabler leak;  // libraft 0.15 does not free the list of the buffers.
+#endif
+  ExpectWithdrawn(follower, "cannot store a snapshot");
+}
+
+TEST_F(FailingDiskTest, NextSegmentIsNotWrittenAfterAFailedWrite) {
+  RaftNode* const node = StartAlone();
+  Commit(node, 1, 3500 * kDiskKib);
+  AwaitSecondSegment(node);
+  {
+    const FileLimit limit(2048 * kDiskKib);
+    Propose(node, "too far.");
+    Propose(node, std::string(1024 * kDiskKib, 'n'));
+    ExpectWithdrawn(node, "cannot write the log: file too large");
+  }
+  ExpectRecovery(node);
+  EXPECT_EQ(node->applied().size(), 2u);
+}
+
+// Calls the raft_io as a follower does that replaces the last entry.
+TEST_F(FailingDiskTest, AppendAfterAFailedTruncationIsNeitherConfirmedNorLoaded) {
+  RaftNode* const node = StartAlone();
+  Commit(node, 2, 1024 * kDiskKib);
+  AwaitSecondSegment(node);
+  std::string data = "replaces";
+  raft_entry entry = {};
+  entry.term = node->server()->current_term;
+  entry.type = RAFT_COMMAND;
+  entry.buf = {data.data(), data.size()};
+  raft_io_append append = {};
+  const auto done = [](raft_io_append* request, int) { request->data = request; };
+  {
+    const FileLimit limit(512 * kDiskKib);  // raft_uv copies the entries that remain.
+    ASSERT_EQ(node->io()->truncate(node->io(), raft_last_index(node->server())), 0);
+    ASSERT_EQ(node->io()->append(node->io(), &append, &entry, 1, done), 0);
+    ExpectWithdrawn(node, "cannot truncate");
+  }
+  EXPECT_EQ(append.data, nullptr);
+  ExpectRecovery(node);
+  EXPECT_EQ(node->applied().size(), 3u);
+}
+
+#ifndef HAWSER_LIBRAFT_0_22  // That version tries both again, and reports nothing.
+TEST_F(FailingDiskTest, ServerWithoutRoomForASegmentCloses) {
+  RaftNode* const node = StartAlone();
+  {
+    const FileLimit limit(2048 * kDiskKib);
+    for (int i = 0; i < 5; ++i) Propose(node, "no room.");
+    ExpectWithdrawn(node, "cannot write the log: create segment");
+  }
+  EXPECT_EQ(results_, std::vector<int>(5, RAFT_LEADERSHIPLOST));
+  ExpectRecovery(node);
+}
+
+TEST_F(FailingDiskTest, ServerGoesOnWithoutASnapshotOfItsOwn) {
+  RaftNode* const node = StartAlone();
+  raft_uv_set_snapshot_compression(DiskOf(node->io()), false);
+  Commit(node, 2, 2560 * kDiskKib);
+  raft_set_snapshot_threshold(node->server(), 1);
+  const FileLimit limit(settings_.segment_bytes);
+  Commit(node, 1);
+  EXPECT_TRUE(AwaitLog("cannot store a snapshot"));
+  Commit(node, 1);
+  EXPECT_EQ(hawser_raft_io_failure(node->io()), nullptr);
+}
+#endif
+
+}  // namespace
+}  // namespace hawser::libraft
