@@ -216,7 +216,7 @@ def main() -> int:
         programs, skipped = find_programs(arguments)
     except KeyboardInterrupt:
         sys.exit("interrupted")
-    network.enter_own_namespace()
+    network.enter_own_namespace(with_mounts=True)
     slowness = max(1, arguments.outage_s / OUTAGE_S)
     waiting.PATIENCE_S = PATIENCE_S * slowness
     member.SHUTDOWN_S *= slowness

@@ -125,7 +125,7 @@ class Member:
         self.hosts_file = HostsFile(parent / f"{number}.hosts") if program.has_names else None
         self.field_files: list[Path] = []  # One for each process.
         self.process: Process | None = None
-        self.directory.mkdir()
+        self.directory.mkdir(exist_ok=True)
         self.temporary.mkdir()
         self.certify()
 

@@ -29,7 +29,7 @@ def is_in_own_namespace() -> bool:
     return bool(os.environ.get("HAWSER_OWN_NETWORK"))
 
 
-def enter_own_namespace() -> None:
+def enter_own_namespace(with_mounts: bool = False) -> None:
     """Restarts this program in a network namespace from which no other machine is reachable."""
     if is_in_own_namespace():
         _become_router()
@@ -37,7 +37,8 @@ def enter_own_namespace() -> None:
     os.environ["PATH"] += ":/usr/sbin"  # For tc.
     probe = ("ip link add near type veth peer name far && unshare -n true && "
              "echo 1 > /proc/sys/net/ipv4/ip_forward")
-    for unshare in (["unshare", "-n"], ["unshare", "-r", "-n"]):
+    kinds = "-nm" if with_mounts else "-n"
+    for unshare in (["unshare", kinds], ["unshare", "-r", kinds]):
         if subprocess.run([*unshare, "sh", "-c", probe], stderr=subprocess.DEVNULL,
                           check=False).returncode == 0:
             os.environ["HAWSER_OWN_NETWORK"] = "1"

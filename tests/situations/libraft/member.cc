@@ -124,6 +124,7 @@ class Member {
     const auto on_signal = [](uv_signal_t* signal, int) { Of(signal)->HandOver(); };
     uv_signal_start(&terminate_, on_signal, SIGTERM);
     uv_run(loop_, UV_RUN_DEFAULT);
+    if (has_stopped_) Die("libraft has stopped");
   }
 
  private:
@@ -172,6 +173,7 @@ class Member {
   std::optional<Request> snapshot_request_;
   raft_index snapshot_index_min_ = 0;
   size_t ballast_mib_ = 0;
+  bool has_stopped_ = false;
 };
 
 void Member::OpenIo() {
@@ -257,7 +259,11 @@ void Member::OnInput(const char* bytes, size_t count) {
 void Member::Handle(const Request& request) {
   const std::string& command = request.command();
   if (command == "status") {
-    if (raft_state(&raft_) == RAFT_UNAVAILABLE) Die("libraft has stopped");
+    if (raft_state(&raft_) == RAFT_UNAVAILABLE) {
+      has_stopped_ = true;
+      request.Fail("libraft has stopped");
+      return Stop();
+    }
     request.Succeed({raft_state(&raft_) == RAFT_LEADER, raft_.current_term, history_.size()});
   } else if (command == "history") {
     request.Succeed(history_);
@@ -422,6 +428,7 @@ int Member::Restore(raft_fsm* fsm, raft_buffer* snapshot) {
 // NOLINTNEXTLINE(bugprone-exception-escape): wrong arguments end the program in this way.
 int main(int argc, char** argv) {
   std::signal(SIGPIPE, SIG_IGN);
+  std::signal(SIGXFSZ, SIG_IGN);
   hawser::situations::Member({argc, argv}).Run();
   return 0;
 }

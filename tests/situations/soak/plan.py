@@ -68,6 +68,7 @@ class Plan:
     handed: bool = False  # Hawser uses the connections of the program.
     moves: bool = False  # Members restart with the Raft's own transport, and with Hawser again.
     self_check: bool = False
+    disks_fail: bool = False
     has_snapshots: bool = True
     changes_members: bool = True
     append_bytes: int | None = None  # The size at which the adapter for C-Raft cuts appends.
@@ -84,7 +85,7 @@ class Plan:
                  "handed connections": self.handed, "moves in and out": self.moves,
                  "self-check": self.self_check, "host names": self.names, "proxies": self.proxies,
                  "lease reads": self.lease, f"path ({self.path})": self.path,
-                 "competing flow": self.competing_flow}
+                 "competing flow": self.competing_flow, "failing disks": self.disks_fail}
         values: dict[str, object] = {
             "compression": self.compression, "fast_election": self.fast_election,
             "election_ms": self.election_ms, "append_bytes_max": self.append_bytes, **self.options,
@@ -190,6 +191,7 @@ def plan_of(raft: Raft, seed: int, earlier_is_old: bool = False) -> Plan:
     plan.self_check = rng.random() < 0.5
     # The leases of earlier releases have known faults (SECURITY.md).
     plan.lease = raft.lease is not None and not plan.earlier_member
+    plan.disks_fail = raft.has_storage and seed % 2 == 0
     _choose_network(plan)
     _choose_limits(plan)
     if rng.random() < 0.3:

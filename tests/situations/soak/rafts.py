@@ -34,6 +34,10 @@ class Raft:
     # own, and gives its state machine only the data of an entry.
     is_example: bool = False
     stock_resolves_names: bool = True
+    # True if the Raft brings its own storage. The other members have a journal for the tests.
+    has_storage: bool = False
+    # True if a failed write can lose entries with the stock transport or an earlier release.
+    needs_disk_guard: bool = False
 
 
 RAFTS = {raft.name: raft for raft in (
@@ -43,9 +47,10 @@ RAFTS = {raft.name: raft for raft in (
          own_crash=("snapshot doesn't contais lastLogIndex: 1",
                     "a new leader gives up if a follower that was receiving a snapshot has a "
                     "longer log than the leader's own snapshot (create_sync_snapshot_req)")),
-    Raft("etcd", stores_commands=True, shares_port=True, has_own_port=False),
+    Raft("etcd", stores_commands=True, shares_port=True, has_own_port=False, has_storage=True),
     Raft("libraft", bytes_min=8, bytes_step=8, merge_runs=("true", "false"),
-         election_ms=(400, 1000), old_release_is_fragile=True, stock_resolves_names=False),
+         election_ms=(400, 1000), old_release_is_fragile=True, stock_resolves_names=False,
+         has_storage=True, needs_disk_guard=True),
     # An entry without data begins the term of a leader. Groups that sleep need evidence.
     Raft("raft-rs", bytes_min=1, merge_runs=("true", "false"), fast_election=("on", "direct"),
          has_reads=False, is_example=True),

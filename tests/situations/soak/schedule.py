@@ -4,15 +4,18 @@ import random
 from functools import partial
 from typing import Callable
 
-from soak import network_faults, operator_faults, raft_faults
+from soak import disk_faults, network_faults, operator_faults, raft_faults
 from soak.plan import Plan, log_uniform
 from soak.storm import Kind, Storm
 from waiting import until
 
 MOVE_PAUSE_S = 5
+FAILING_DISK_PAUSE_S = 8
 
 DISK = Kind(raft_faults.disk, lambda rng: rng.uniform(0.5, 10))
 SHORT_DISK = Kind(raft_faults.disk, lambda rng: rng.uniform(0.2, 2))
+FULL_DISK = Kind(disk_faults.full_disk, lambda rng: rng.uniform(3, 12))
+FAILING_WRITES = Kind(disk_faults.failing_writes, lambda rng: log_uniform(rng, 0.02, 2))
 PROCESS = Kind(Storm.stop_process, lambda rng: log_uniform(rng, 0.05, 4))
 SHUTDOWN = Kind(Storm.shut_down, lambda _: 0)
 MOVE = Kind(Storm.move, lambda rng: log_uniform(rng, 0.05, 1))
@@ -87,6 +90,9 @@ def _choose(storm: Storm, seconds: float) -> list[Callable[[], None]]:
              for number, kind in enumerate(kinds) if rng.random() < 0.7]
     if plan.moves:
         work.append(partial(_repeat, storm, MOVE, "moves", MOVE_PAUSE_S))
+    if plan.disks_fail:
+        work.append(partial(_repeat, storm, FULL_DISK, "full disks", FAILING_DISK_PAUSE_S))
+        work.append(partial(_repeat, storm, FAILING_WRITES, "failing writes", FAILING_DISK_PAUSE_S))
     if rng.random() < 0.4 and plan.changes_members:
         work.append(partial(operator_faults.replace_member, storm, storm.generator("members"),
                             seconds))

@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from checks import operator_view
-from driver import competing_flow, emulated_path, faults
+from driver import competing_flow, disks, emulated_path, faults
 from driver.card import Card
 from driver.certificates import Authority
 from driver.cluster import Cluster
@@ -40,6 +40,7 @@ class Site:
         self._programs = programs
         self._directory = directory
         self._network = ExitStack()
+        self._disk = ExitStack()
         self._token = directory / operator_view.TOKEN_FILE
         self._token.touch(0o600)
         self._token.write_text(secrets.token_hex(), encoding="ascii")
@@ -49,6 +50,9 @@ class Site:
         plan, cluster = self._plan, self.cluster
         if plan.path:
             self._network.enter_context(emulated_path.between_hosts(plan.path))
+        if plan.disks_fail:
+            (self._directory / "1").mkdir()
+            self._disk.enter_context(disks.own_disk(self._directory / "1"))
         cluster.start(plan.members, self._odd_program())
         cluster.start_clients()
         if cluster.program.card:
@@ -60,6 +64,7 @@ class Site:
     def close(self) -> None:
         self._network.close()
         self.cluster.close()
+        self._disk.close()
 
     def _make_host(self, number: int) -> Host:
         host = ProxiedHost(self._directory, number) if self._plan.proxies else Host(number)

@@ -46,6 +46,7 @@ class Tally:
     leaders: int = 0
     moves: int = 0
     shutdowns: int = 0
+    failed_disks: int = 0
     excused: int = 0  # Clusters that have stalled over the stock transport too.
     outage_s: float = 0
     peak_mib: int = 0
@@ -56,7 +57,8 @@ class Tally:
                        peak_mib=max(self.peak_mib, other.peak_mib))
 
     def __str__(self) -> str:
-        rare = {"moves": self.moves, "stalls over both transports": self.excused}
+        rare = {"moves": self.moves, "failed disks": self.failed_disks,
+                "stalls over both transports": self.excused}
         return (f"passed clusters: {self.clusters}, commands: {self.commands:,} "
                 f"({self.mib:,.0f} MiB), reads: {self.reads:,}, faults: {self.faults:,}, "
                 f"leaders: {self.leaders:,}, shutdowns: {self.shutdowns:,}, "
@@ -225,7 +227,8 @@ class Trial:
         commands = self._commands
         return Tally(1, commands.acknowledged_count(), commands.acknowledged_bytes() / MIB,
                      len(commands.reads), self._watcher.faults, self._watcher.leaders,
-                     self._watcher.moves, self._watcher.shutdowns, outage_s=self._longest_outage_s,
+                     self._watcher.moves, self._watcher.shutdowns, self._watcher.failed_disks,
+                     outage_s=self._longest_outage_s,
                      peak_mib=max(self._watcher.peak_bytes.values()) // MIB)
 
     def close(self, keep_files: bool) -> None:

@@ -25,6 +25,7 @@ class Watcher:
         self.faults = 0
         self.moves = 0  # To Hawser, or out of it.
         self.shutdowns = 0  # Those that had to finish.
+        self.failed_disks = 0  # How often a member has stopped because of its disk.
         self.peak_bytes: dict[Member, int] = {}
         self.applied: dict[Member, int] = {}
         self.disturbances = Disturbances()
@@ -32,6 +33,7 @@ class Watcher:
         self.failure: Exception | None = None
         self.ending = threading.Event()  # Is set at a failure, too.
         self.may_exit: set[Process] = set()
+        self.may_fail: set[Process] = set()  # These can end with an error, but not by a signal.
         self._cluster = cluster
         self._commands = commands
         self._history_pause_s = history_pause_s
@@ -78,7 +80,8 @@ class Watcher:
         process = member.process
         code = process.popen.poll() if process else None
         if code is not None and member.process is process:
-            if code != 0 or process not in self.may_exit:
+            is_excused = code >= 0 and process in self.may_fail
+            if not is_excused and (code != 0 or process not in self.may_exit):
                 self.fail(Crashed(f"{member} has crashed, with the exit code {code}"))
 
     def _run(self) -> None:
