@@ -56,7 +56,7 @@ class FailingDiskTest : public RaftClusterTest {
 
   RaftNode* StartCluster() {
     MakeCluster(settings_);
-    RaftNode* const leader = AwaitLeader();
+    RaftNode* const leader = AwaitWritableLeader();
     Commit(leader, 3);
     ExpectAllApplied();
     return leader;
@@ -65,10 +65,15 @@ class FailingDiskTest : public RaftClusterTest {
   RaftNode* StartAlone() {
     nodes_.push_back(std::make_unique<RaftNode>(&loop_, 1, settings_));
     nodes_[0]->Start(All());
+    return AwaitWritableLeader();
+  }
+
+  RaftNode* AwaitWritableLeader() {
+    RaftNode* const leader = AwaitLeader();
 #ifdef HAWSER_LIBRAFT_0_22
-    raft_set_capacity_threshold(nodes_[0]->server(), 0);
+    raft_set_capacity_threshold(leader->server(), 0);
 #endif
-    return AwaitLeader();
+    return leader;
   }
 
   bool AwaitLog(const std::string& text) {
@@ -110,7 +115,7 @@ class FailingDiskTest : public RaftClusterTest {
     node->Stop();
     node->Start();
     EXPECT_EQ(hawser_raft_io_failure(node->io()), nullptr);
-    RaftNode* const leader = AwaitLeader();
+    RaftNode* const leader = AwaitWritableLeader();
     const std::vector<std::string> committed = commands_;
     Commit(leader, 1);
     commands_ = leader->applied();
