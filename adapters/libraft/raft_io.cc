@@ -45,7 +45,10 @@ class RaftIo {
   int Start(unsigned msecs, raft_io_tick_cb tick, raft_io_recv_cb receive);
   // Requests to close. BeforeSleep closes everything and then calls `callback`, because `callback`
   // may free libraft and raft_uv and must not run inside them.
-  void Close(raft_io_close_cb callback) { close_callback_ = callback; }
+  void Close(raft_io_close_cb callback) {
+    close_callback_ = callback;
+    if (network_stopped_) SkipSleep();  // A failed server has no ticks.
+  }
 
   raft_io* disk() { return &disk_.io; }
   RaftNetwork* network() { return &network_; }
@@ -66,6 +69,7 @@ class RaftIo {
   int CheckLengths(const raft_entry* entries, unsigned n);
   int WatchTransport();
   void BeforeSleep();
+  void SkipSleep();
   void OnDiskFailure(absl::string_view why);
   void Withdraw();
   void ContinueClosing();
@@ -209,6 +213,10 @@ void RaftIo::BeforeSleep() {
   }
 }
 
+void RaftIo::SkipSleep() {
+  uv_idle_start(&idle_, [](uv_idle_t* idle) { uv_idle_stop(idle); });
+}
+
 int RaftIo::Start(unsigned msecs, raft_io_tick_cb tick, raft_io_recv_cb receive) {
   tick_ = tick;
   SetErrorMessage(disk(), "");  // Loading leaves a message even if it succeeds.
@@ -246,8 +254,7 @@ void RaftIo::Withdraw() {
     if (receive_ != nullptr) guard_.StopServer(receive_);
     StopNetwork();
     // raft_uv 0.22 needs another turn of the loop for the callbacks of the failed requests.
-    uv_idle_start(&idle_, [](uv_idle_t* idle) { uv_idle_stop(idle); });
-    return;
+    return SkipSleep();
   }
   network_.Turn();
   CloseDisk();

@@ -17,12 +17,13 @@ namespace {
 constexpr size_t kJoinedBytesMax = size_t{4} << 20;
 // raft_uv does not report the end of a truncation.
 constexpr raft_time kTruncationMs = 2000;
-// raft_uv 0.15 can lose or delay a truncation while it stores a snapshot.
+// raft_uv 0.22 does not end a snapshot as long as there is no room for it.
 #ifdef HAWSER_LIBRAFT_0_22
-constexpr bool kTruncatesDuringSnapshot = true;
+constexpr bool kSnapshotAwaitsRoom = true;
 #else
-constexpr bool kTruncatesDuringSnapshot = false;
+constexpr bool kSnapshotAwaitsRoom = false;
 #endif
+constexpr raft_time kSnapshotRenameMs = 6000;
 
 size_t BytesOfEntries(const raft_entry* entries, unsigned n) {
   size_t bytes = n * sizeof(raft_entry);
@@ -87,9 +88,16 @@ void WriteQueue::Continue() {
   while (!stopped_ && !waiting_.empty() && joined_.empty() && !installs_snapshot()) {
     if (waiting_.front().append != nullptr) return StartAppends();
     const bool is_snapshot = waiting_.front().put != nullptr;
-    if (snapshot_.put != nullptr && (is_snapshot || !kTruncatesDuringSnapshot)) return;
+    if (snapshot_.put != nullptr && (is_snapshot || !MayTruncateDuringSnapshot())) return;
     is_snapshot ? StartSnapshot() : StartTruncation();
   }
+}
+
+// raft_uv can lose a truncation while it stores a snapshot. Version 0.22 does so only if it has got
+// an append during the last step, in which it renames the files.
+bool WriteQueue::MayTruncateDuringSnapshot() const {
+  const bool has_appended = !entries_.empty();
+  return kSnapshotAwaitsRoom && (!has_appended || waited_ms() >= kSnapshotRenameMs);
 }
 
 void WriteQueue::StartAppends() {
@@ -154,10 +162,8 @@ void WriteQueue::BeforeSleep(uint64_t segment_bytes) {
   if (stopped_) return;
   // raft_uv 0.22 leaves only a message after a failed write, and crashes when it tries again.
   if (!joined_.empty() && NamesFailedWrite(disk_->errmsg)) return Fail(RAFT_IOERR);
-  if (std::exchange(snapshot_ended_, false)) {
-    snapshot_ = {};
-    Continue();
-  }
+  if (std::exchange(snapshot_ended_, false)) snapshot_ = {};
+  Continue();
   CheckRoom(segment_bytes);
 }
 

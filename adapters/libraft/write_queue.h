@@ -60,6 +60,7 @@ class WriteQueue {
   };
 
   void Continue();
+  bool MayTruncateDuringSnapshot() const;
   void StartAppends();
   void OnAppended(int status);
   void StartTruncation();

@@ -172,6 +172,18 @@ TEST_F(FailingDiskTest, RequestsEndWhenTheDiskRefusesAnAppend) {
   EXPECT_TRUE(node->applied().empty());
 }
 
+// A prepare handle of the program can close the server, and no tick would end the sleep after it.
+TEST_F(FailingDiskTest, LoopDoesNotSleepWhenAFailedServerIsClosed) {
+  RaftNode* const node = StartAlone();
+  DiskOf(node->io())->append = &NoSpace;
+  Propose(node, "refused.");
+  ExpectWithdrawn(node, "cannot write the log");
+  const auto would_sleep = [&] { return uv_backend_timeout(loop_.get()) != 0; };
+  ASSERT_TRUE(loop_.RunUntil(would_sleep));
+  node->io()->close(node->io(), [](raft_io*) {});
+  EXPECT_FALSE(would_sleep());
+}
+
 TEST_F(FailingDiskTest, FollowerLeavesUntilItsRestart) {
   RaftNode* const leader = StartCluster();
   RaftNode* const follower = FollowerOf(leader);
@@ -250,6 +262,41 @@ TEST_F(FailingDiskTest, AppendAfterAFailedTruncationIsNeitherConfirmedNorLoaded)
   EXPECT_EQ(append.data, nullptr);
   ExpectRecovery(node);
   EXPECT_EQ(node->applied().size(), 3u);
+}
+
+// Each round truncates at a later stage of the snapshot.
+TEST_F(FailingDiskTest, TruncationDuringASnapshotIsNoFailure) {
+  RaftNode* const node = StartAlone();
+  Commit(node, 1);
+  raft_io* const io = node->io();
+  std::string data = "an entry";
+  raft_entry entry = {};
+  entry.term = node->server()->current_term;
+  entry.type = RAFT_COMMAND;
+  entry.buf = {data.data(), data.size()};
+  raft_index last = raft_last_index(node->server());
+  raft_snapshot snapshot = {last, entry.term, node->server()->configuration, 1, &entry.buf, 1};
+  raft_io_snapshot_put put = {};
+  raft_io_append append = {};
+  const auto done = [](auto* request, int) { request->data = request; };
+  const auto await = [&](auto* request) {
+    EXPECT_TRUE(loop_.RunUntil(
+        [&] { return request->data != nullptr || hawser_raft_io_failure(io) != nullptr; }));
+    request->data = nullptr;
+  };
+  for (int round = 1; round <= 8 && !HasFailure(); ++round) {
+    snapshot.index = last;
+    EXPECT_EQ(io->snapshot_put(io, 100, &put, &snapshot, done), 0);
+    last += round;
+    for (int i = 0; i <= round; ++i) {
+      EXPECT_TRUE(i < round || io->truncate(io, last) == 0);
+      EXPECT_EQ(io->append(io, &append, &entry, 1, done), 0);
+      await(&append);
+    }
+    await(&put);
+    EXPECT_STREQ(hawser_raft_io_failure(io), nullptr) << "round " << round;
+  }
+  node->Stop();
 }
 
 #ifndef HAWSER_LIBRAFT_0_22  // That version tries both again, and reports nothing.
