@@ -20,6 +20,8 @@ type sender struct {
 	bound  *commitBound
 	outbox outbox
 	filled chan struct{} // Ends a wait of run.
+
+	leadership *leadership // nil without fast_election
 }
 
 func (s *sender) send(msgs []message) {
@@ -27,6 +29,9 @@ func (s *sender) send(msgs []message) {
 	var refused []uint64
 	for i := range msgs {
 		m := toHawser(&msgs[i])
+		if s.leadership.takeResponse(&m) {
+			continue
+		}
 		s.bound.onSend(&m)
 		s.peers.use(m.To, func(to peerState) {
 			switch {

@@ -65,6 +65,7 @@ func raftOf(program Raft) (*serverRaft, error) {
 // divertedRaft is what the server has in place of its raft.Node.
 type divertedRaft struct {
 	*serverRaft
+	*leadership
 	writes *ownWrites
 }
 

@@ -126,7 +126,8 @@ func (t *Transport) prepareFastElection() error {
 	t.receiver.messages.step = t.voter.step
 	t.receiver.proposals.step = (&forwardedWrites{node: t.node, out: t.sender, raft: r}).step
 	t.receiver.onNotice = writes.onNotice
-	r.server.UseFastElection(divertedRaft{r, writes}, t.node.warnings.Logger)
+	t.sender.leadership = newLeadership(r)
+	r.server.UseFastElection(divertedRaft{r, t.sender.leadership, writes}, t.node.warnings.Logger)
 	return nil
 }
 

@@ -18,12 +18,24 @@ import (
 type leaderLessor struct {
 	lease.Lessor
 	server *EtcdServer
+	raft   confirmingRaft
 	logger *zap.Logger
 	// What a new leader adds to all leases, in any build of etcd: one election timeout.
 	extension time.Duration
-	// When the last round of ReadIndex began that found this member to be the leader, or nil.
-	verified atomic.Pointer[time.Time]
+	// The last round of ReadIndex that has found this member to be the leader, or nil.
+	verified atomic.Pointer[readRound]
+	turn     chan struct{} // Full during a round.
 }
+
+// confirmingRaft is the Raft that the adapter passes to UseFastElection (leadership.go).
+type confirmingRaft interface {
+	ConfirmLeadership(context.Context) error
+}
+
+// readRound has the start of a round of ReadIndex, and the time until which keep-alives rely on it.
+type readRound struct{ began, usableUntil time.Time }
+
+func (r *readRound) isUsable() bool { return r != nil && time.Now().Before(r.usableUntil) }
 
 // Renew confirms a keep-alive only if no other leader can end the lease before its time to live.
 //
@@ -32,28 +44,53 @@ type leaderLessor struct {
 // of it is used, because the clocks and the timeouts of the members can differ.
 func (l *leaderLessor) Renew(id lease.LeaseID) (int64, error) {
 	ttl, err := l.Lessor.Renew(id)
-	if last := l.verified.Load(); err != nil || (last != nil && time.Since(*last) < l.extension/2) {
+	if err != nil {
 		return ttl, err
 	}
-	began := time.Now()
-	ctx, cancel := context.WithTimeout(l.server.ctx, l.server.Cfg.ReqTimeout())
-	defer cancel()
-	if awaitReadIndex(l.server, ctx) != nil {
-		return -1, lease.ErrNotPrimary // etcd repeats the keep-alive at the leader that it knows.
+	round := l.verified.Load()
+	if !round.isUsable() {
+		if round, err = l.awaitRound(); err != nil {
+			return -1, lease.ErrNotPrimary // etcd repeats the keep-alive at the leader that it knows.
+		}
+		// The client counts the time to live from the response.
+		if ttl, err = l.Lessor.Renew(id); err != nil {
+			return ttl, err
+		}
 	}
-	// If another leader has served the round, the lessor has been demoted by now.
-	if ttl, err = l.Lessor.Renew(id); err != nil {
-		return ttl, err
-	}
-	l.verified.Store(&began)
-	// The round also waits until the log is applied. Its time beyond the extension is not promised.
-	if late := time.Since(began) - l.extension; late > 0 {
+	// The age of a slow round beyond the extension is not promised.
+	if late := time.Since(round.began) - l.extension; late > 0 {
 		ttl -= int64((late + time.Second - 1) / time.Second)
 	}
 	if ttl <= 0 {
 		return -1, lease.ErrNotPrimary
 	}
 	return ttl, nil
+}
+
+// awaitRound returns a round that has just succeeded. Concurrent calls share it.
+func (l *leaderLessor) awaitRound() (*readRound, error) {
+	ctx, cancel := context.WithTimeout(l.server.ctx, l.server.Cfg.ReqTimeout())
+	defer cancel()
+	select {
+	case l.turn <- struct{}{}:
+		defer func() { <-l.turn }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	if last := l.verified.Load(); last.isUsable() {
+		return last, nil
+	}
+	began := time.Now()
+	if err := l.raft.ConfirmLeadership(ctx); err != nil {
+		return nil, err
+	}
+	round := &readRound{began, began.Add(l.extension / 2)}
+	// etcd serves the keep-alives of a client one by one. With slow disks, each would need its own round.
+	if earliest := time.Now().Add(l.extension / 4); round.usableUntil.Before(earliest) {
+		round.usableUntil = earliest
+	}
+	l.verified.Store(round)
+	return round, nil
 }
 
 // ExpiredLeasesC starts to revoke the expired leases, and returns no channel. The server calls it once,

@@ -32,7 +32,7 @@ func (s *EtcdServer) RaftSetup() rafthttp.RaftSetup {
 func (s *EtcdServer) UseFastElection(node raft.Node, logger *zap.Logger) {
 	s.r.Node = node
 	s.lessor = &leaderLessor{Lessor: s.lessor, server: s, logger: logger,
-		extension: s.RaftSetup().ElectionTimeout}
+		raft: node.(confirmingRaft), turn: make(chan struct{}, 1), extension: s.RaftSetup().ElectionTimeout}
 	s.peerRt = leaderRoundTripper{RoundTripper: s.peerRt, server: s}
 }
 

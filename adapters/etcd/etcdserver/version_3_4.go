@@ -3,9 +3,8 @@ package etcdserver
 // The names that etcd 3.4 has for what the other files use.
 
 var (
-	awaitReadIndex = (*EtcdServer).linearizableReadNotify
-	nextLeader     = (*EtcdServer).leaderChangedNotify
-	runAttached    = (*EtcdServer).goAttach
+	nextLeader  = (*EtcdServer).leaderChangedNotify
+	runAttached = (*EtcdServer).goAttach
 )
 
 func lostResult() any { return &applyResult{err: ErrTimeoutDueToLeaderFail} }

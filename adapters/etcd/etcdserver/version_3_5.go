@@ -3,9 +3,8 @@ package etcdserver
 // The names that etcd 3.5 has for what the other files use.
 
 var (
-	awaitReadIndex = (*EtcdServer).LinearizableReadNotify
-	nextLeader     = (*EtcdServer).LeaderChangedNotify
-	runAttached    = (*EtcdServer).GoAttach
+	nextLeader  = (*EtcdServer).LeaderChangedNotify
+	runAttached = (*EtcdServer).GoAttach
 )
 
 func lostResult() any { return &applyResult{err: ErrTimeoutDueToLeaderFail} }

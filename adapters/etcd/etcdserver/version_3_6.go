@@ -8,9 +8,8 @@ import (
 )
 
 var (
-	awaitReadIndex = (*EtcdServer).LinearizableReadNotify
-	nextLeader     = (*EtcdServer).LeaderChangedNotify
-	runAttached    = (*EtcdServer).GoAttach
+	nextLeader  = (*EtcdServer).LeaderChangedNotify
+	runAttached = (*EtcdServer).GoAttach
 )
 
 func lostResult() any { return &apply.Result{Err: errors.ErrTimeoutDueToLeaderFail} }

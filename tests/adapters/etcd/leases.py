@@ -3,15 +3,17 @@
 
     tests/adapters/etcd/leases.py PROGRAM
 
+Also checks that a busy state machine does not hold up keep-alives.
 A busy machine can keep a check from finding a fault, but cannot make it fail.
 """
 
+import base64
 import signal
 import sys
 import tempfile
 import time
 
-from elections import Member, running, wait_for_leader, wait_for_watched_leader, wait_until
+from elections import PUT, Member, running, wait_for_leader, wait_for_watched_leader, wait_until
 
 ELECTION_TIMEOUT_SECONDS = 1
 SHORT_TTL = 2  # The shortest that etcd grants with this timeout.
@@ -76,6 +78,32 @@ def check_revocations(members: list[Member]) -> None:
                lambda: len(successor.call("lease/leases", {}).get("leases", [])) == 1)
 
 
+def check_busy_state_machine(members: list[Member]) -> None:
+    """A keep-alive overtakes committed entries. Leaves the members busy."""
+    leader = wait_for_leader(members)
+    if leader.request("maintenance/status", {})["version"].startswith(("3.4.", "3.5.", "3.6.")):
+        return  # These versions themselves wait for the state machine.
+    for batch in range(30):
+        keys = (base64.b64encode(b"%d/%d" % (batch, key)).decode() for key in range(128))
+        leader.call("kv/txn", {"success": [{"request_put": {"key": key}} for key in keys]})
+    scan = {"request_range": {"key": "AA==", "range_end": "AA==", "limit": 1,
+                              "sort_order": "DESCEND", "sort_target": "VALUE"}}
+
+    def overtakes() -> bool:
+        for _ in range(20):
+            leader.call("kv/txn", {"success": [{"request_put": PUT}] + 127 * [scan]}, 0.02)
+        committed = proposals(leader, "committed")
+        time.sleep(ELECTION_TIMEOUT_SECONDS / 2)  # The last round of ReadIndex becomes too old.
+        return any(member.leads() and renew(member, 1000) and
+                   proposals(member, "applied") < committed for member in members)
+
+    wait_until("a keep-alive is confirmed before earlier entries are applied", overtakes)
+
+
+def proposals(member: Member, state: str) -> float:
+    return float(member.metrics().split(f"\netcd_server_proposals_{state}_total ")[1].split()[0])
+
+
 def main(program: str, directory: str) -> None:
     members = [Member(program, directory, number) for number in range(3)]
     for member in members:
@@ -83,6 +111,7 @@ def main(program: str, directory: str) -> None:
     with running(members):
         check_confirmations(members)
         check_revocations(members)
+        check_busy_state_machine(members)
 
 
 if __name__ == "__main__":
