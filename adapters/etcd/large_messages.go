@@ -146,7 +146,7 @@ func decodeLarge(content []byte, kind raftpb.MessageType) (*hawser.Message, erro
 // largeEndpoint returns the function of the endpoint for a type of messages.
 func (r *receiver) largeEndpoint(kind raftpb.MessageType) func(*hawser.Request) {
 	return func(call *hawser.Request) {
-		if !r.peers.state(call.From).isAccepted() || len(call.Data) != 8 {
+		if !r.peers.senderState(call.From).isAccepted() || len(call.Data) != 8 {
 			call.Fail(hawser.RequestError, "the large message is not accepted")
 			return
 		}

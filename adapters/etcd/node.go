@@ -27,7 +27,6 @@ type localNode struct {
 	raft        Raft
 	warnings    *warnings
 	hasPort     bool            // True if the node listens at a port of its own.
-	hasRDMA     bool            // True if the node may use RDMA without such a port.
 	advertised  []string        // The option advertised_addresses.
 	directory   string          // Of arriving snapshots. Empty unless open has made it.
 	identity    *identity       // nil without TLS
@@ -63,7 +62,6 @@ func (n *localNode) open(tlsInfo transport.TLSInfo, snapshotter *snap.Snapshotte
 	if !n.hasPort && chosen["link_policy"] == "rdma" && chosen["rdma_listen_address"] == "" {
 		chosen["rdma_listen_address"] = "0.0.0.0:0"
 	}
-	n.hasRDMA = chosen["rdma_listen_address"] != ""
 	options, err := n.securityOptions(tlsInfo)
 	if err != nil {
 		return err

@@ -5,7 +5,8 @@ package rafthttp
 //
 // A member with such a link requests the address of the other one each second, at its peer URLs. If no
 // such request has succeeded in either direction for as long as etcd lets a connection be silent, the
-// link carries no messages. Each of the two members decides this itself.
+// link carries no messages. Each of the two members decides this itself, so one that still gets a message
+// closes the link. Both then use etcd's transport, whose open connections may still work.
 
 import (
 	"crypto/tls"
@@ -26,7 +27,15 @@ var barringDelay = func() time.Duration { return ConnReadTimeout }
 
 // bypassesPeerPort returns true if the link to the member may use another port.
 func (p *peer) bypassesPeerPort() bool {
-	return p.table.node.hasPort || p.table.node.hasRDMA || p.hasPort
+	return p.table.node.hasPort || p.hasPort || p.usesRDMA
+}
+
+// setUsesRDMA records the kind of the present link, which both members know.
+func (p *peer) setUsesRDMA(usesRDMA bool) {
+	if usesRDMA && !p.bypassesPeerPort() {
+		p.admitted = time.Now() // A connection through the peer port has just set up the link.
+	}
+	p.usesRDMA = usesRDMA
 }
 
 // isBarred returns true if the link to a member must not carry messages. A member without known URLs
@@ -35,12 +44,40 @@ func (p *peer) isBarred() bool {
 	return p.bypassesPeerPort() && len(p.routes) > 0 && time.Since(p.admitted) > barringDelay()
 }
 
+// senderState returns the state of a member from which something has arrived over Hawser. If its link
+// is barred, the node closes it, and refuses the member until admit.
+func (t *peerTable) senderState(id uint64) peerState {
+	state := t.state(id)
+	if state.isBarred {
+		state.peer.warnIfBarred()
+		t.change(types.ID(id), func(p *peer) {
+			if p.isBarred() {
+				p.isRefused = true
+				t.node.RemovePeer(id)
+			}
+		})
+	}
+	return state
+}
+
+// admit records that a request between the two members has passed a peer port, and lets the node accept
+// the link that follows.
+func (p *peer) admit() {
+	p.admitted = time.Now()
+	p.setOfficial(false)
+	if p.isRefused {
+		p.isRefused, p.addresses = false, ""
+		p.table.node.SetPeer(uint64(p.id)) // lookUp repeats this with addresses, and logs an error.
+		p.wake()
+	}
+}
+
 // noteRequest records that a request of a member has passed the peer port. Returns false if the URLs
 // of the member are unknown.
 func (t *peerTable) noteRequest(from types.ID) (hasURLs bool) {
 	t.change(from, func(p *peer) {
-		p.admitted, hasURLs = time.Now(), len(p.routes) > 0
-		p.setOfficial(false) // Its link follows, which the node would refuse.
+		hasURLs = len(p.routes) > 0
+		p.admit()
 	})
 	return hasURLs
 }

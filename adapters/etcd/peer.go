@@ -31,6 +31,8 @@ type peer struct {
 	routes      []*route  // Empty for a member that has connected before etcd has added it.
 	addresses   string    // What the node was given last, separated by commas.
 	hasPort     bool      // True if one of these is a port of Hawser's own.
+	usesRDMA    bool      // True if the link is over RDMA.
+	isRefused   bool      // True if the node has closed a barred link, and accepts no other.
 	admitted    time.Time // When a request between the two members has last passed a peer port.
 	isOfficial  bool      // True if the member had no Hawser when it last responded or asked.
 	remote      bool

@@ -91,7 +91,7 @@ type receiver struct {
 }
 
 func (r *receiver) onMessage(from uint64, received *hawser.Message) {
-	sender := r.peers.state(from)
+	sender := r.peers.senderState(from)
 	if !sender.isAccepted() {
 		return
 	}

@@ -79,8 +79,7 @@ func (r *route) lookUp(ctx context.Context) bool {
 	hasReturned := r.addresses == nil
 	r.addresses = addresses
 	if err == nil {
-		p.admitted = time.Now()
-		p.setOfficial(false)
+		p.admit()
 		err = p.passAddresses(hasReturned)
 	} else if err == errWithoutHawser {
 		p.passAddresses(false) // The other URLs log what is wrong with their addresses.

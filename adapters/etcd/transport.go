@@ -159,8 +159,9 @@ func (t *Transport) handler() hawser.Handler {
 	}
 }
 
-func (t *Transport) onConnected(node uint64, isConnected bool, _ string) {
+func (t *Transport) onConnected(node uint64, isConnected bool, link string) {
 	t.peers.setConnected(types.ID(node), isConnected)
+	t.peers.change(types.ID(node), func(p *peer) { p.setUsesRDMA(isConnected && link == "rdma") })
 	if isConnected && t.voter != nil {
 		t.voter.writes.onConnected(node)
 	}

@@ -194,6 +194,9 @@ func TestLinkThatBypassesPeerPortCarriesNothingWhileThatPortFails(t *testing.T) 
 	shortenBarringDelay(t)
 	for _, options := range [][2]string{{ownPortOption, ""}, {"rdma_listen_address=127.0.0.1:0", ""}} {
 		a, b := startPairWith(t, options[0], options[1])
+		if options[0] != ownPortOption {
+			a.handler().Connected(2, true, "rdma")
+		}
 		a.expectFallback(t, b, 0)
 		a.isClosed.Store(true)
 		b.isClosed.Store(true)
@@ -206,6 +209,45 @@ func TestLinkThatBypassesPeerPortCarriesNothingWhileThatPortFails(t *testing.T) 
 		connect(t, a, b)
 		a.Stop()
 		b.Stop()
+	}
+}
+
+// failPeerPorts lets all new requests fail, and makes the last one of the first member an hour old.
+func failPeerPorts(a, b *member) {
+	a.isClosed.Store(true)
+	b.isClosed.Store(true)
+	a.peers.change(b.ID, func(p *peer) { p.admitted = time.Now().Add(-time.Hour) })
+}
+
+func TestLinkThatOnlyOneMemberBarsIsClosedUntilPeerPortWorks(t *testing.T) {
+	a, b := startPairWith(t, "rdma_listen_address=127.0.0.1:0", "")
+	waitUntil(t, "etcd's stream is open", func() bool {
+		_, isOpen := b.http.Get(1).(*httpPeer).writer.writec()
+		return isOpen
+	})
+	waitUntil(t, "the other member leaves the link", func() bool {
+		if a.hasLinkTo(2) {
+			a.handler().Connected(2, true, "rdma")
+		}
+		failPeerPorts(a, b)
+		b.Send([]raftpb.Message{{Type: raftpb.MsgHeartbeat, From: 2, To: 1}})
+		return !b.hasLinkTo(1) && !a.node.Connected(2)
+	})
+	for len(a.raft.received) > 0 {
+		<-a.raft.received
+	}
+	expectHeartbeat(t, b, a)
+	a.isClosed.Store(false)
+	connect(t, a, b)
+}
+
+func TestLinkThroughPeerPortIsNotBarredAtMemberThatOffersRDMA(t *testing.T) {
+	a, b := startPairWith(t, "rdma_listen_address=127.0.0.1:0", "")
+	if failPeerPorts(a, b); !a.hasLinkTo(2) {
+		t.Error("the link is barred")
+	}
+	if a.handler().Connected(2, true, "rdma"); !a.hasLinkTo(2) {
+		t.Error("a link is barred as soon as it switches to RDMA")
 	}
 }
 
