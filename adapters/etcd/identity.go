@@ -19,6 +19,8 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/pkg/types"
+
+	"go.uber.org/zap"
 )
 
 const (
@@ -148,10 +150,12 @@ func expiryOf(path string, otherwise time.Time) time.Time {
 }
 
 // follow renews the certificate whenever that of etcd has another expiry, until ctx ends.
-func (i *identity) follow(ctx context.Context) {
+func (i *identity) follow(ctx context.Context, log *warnings) {
 	for i.followed != "" && sleepUnlessEnded(ctx, expiryInterval) {
 		if expiry := expiryOf(i.followed, i.expiry); !expiry.Equal(i.expiry) {
-			i.renew(expiry) // The next round repeats a renewal that has failed.
+			if err := i.renew(expiry); err != nil { // The next round repeats it.
+				log.limited("cannot renew the certificate of Hawser", "", zap.Error(err))
+			}
 		}
 	}
 }

@@ -53,7 +53,7 @@ func (i *installer) onSnapshot(e *hawser.Envelope, path string) {
 	from, header := e.Node, &e.Message
 	m, err := fromHawser(header)
 	if !i.peers.senderState(from).isAccepted() || err != nil || !isSnapshot(&m) {
-		os.Remove(path)
+		i.node.warnings.checkRemoval(os.Remove(path))
 		return
 	}
 	state := &installation{index: snapshotIndex(&m)}
@@ -112,7 +112,7 @@ func (i *installer) install(from uint64, path string, size []byte) error {
 // readSnapshot stores the database in the file of a snapshot, and deletes the file.
 func (i *installer) readSnapshot(path string, size []byte) (m message, err error) {
 	file, err := os.OpenFile(path, os.O_RDWR, 0)
-	os.Remove(path) // The file exists until it is closed, or the process is killed.
+	i.node.warnings.checkRemoval(os.Remove(path)) // The file exists until it is closed, or the process is killed.
 	if err != nil {
 		return m, err
 	}

@@ -105,7 +105,7 @@ func (n *localNode) securityOptions(tlsInfo transport.TLSInfo) (map[string]strin
 	if n.identity, err = newIdentity(n.cluster, n.id, rules.needRSA(), followed); err != nil {
 		return nil, fmt.Errorf("hawser: cannot make a certificate: %w", err)
 	}
-	n.spawn(func() { n.identity.follow(n.ctx) })
+	n.spawn(func() { n.identity.follow(n.ctx, n.warnings) })
 	options := n.identity.options()
 	rules.addTo(options)
 	return options, nil
@@ -140,7 +140,7 @@ func (n *localNode) release() {
 		n.identity.close()
 	}
 	if n.directory != "" {
-		os.RemoveAll(n.directory)
+		n.warnings.checkRemoval(os.RemoveAll(n.directory))
 	}
 }
 
