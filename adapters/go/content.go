@@ -119,7 +119,12 @@ func (n *Node) handleContentCall(endpoint []byte, r *Request) {
 // handleFileCall passes a request whose content is a file to the function of its endpoint.
 func (n *Node) handleFileCall(endpoint []byte, r *Request, file *os.File) {
 	r.File = file
-	if info, err := file.Stat(); err != nil || !r.isComplete(info.Size()) {
+	info, err := file.Stat()
+	if err != nil {
+		r.Fail(ServerError, "the content cannot be opened: "+err.Error())
+		return
+	}
+	if !r.isComplete(info.Size()) {
 		r.Fail(ServerError, "the content is incomplete")
 		return
 	}

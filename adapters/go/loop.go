@@ -42,6 +42,7 @@ func newPoller(c *C.hawser_node) (*poller, error) {
 	syscall.CloseOnExec(fd)
 	// Go's runtime watches only descriptors that do not block.
 	if err = syscall.SetNonblock(fd, true); err != nil {
+		syscall.Close(fd)
 		return nil, fmt.Errorf("hawser: %w", err)
 	}
 	p := &poller{file: os.NewFile(uintptr(fd), "hawser")}
@@ -123,7 +124,9 @@ func (n *Node) handleSnapshot(e *Envelope) {
 		n.logDroppedFields(e, "Snapshot", "SnapshotEnvelope")
 		n.handler.Snapshot(e.Node, e.Group, &e.Message, path)
 	default:
-		_ = os.Remove(path)
+		if err := os.Remove(path); err != nil {
+			n.log.add(logLevelWarning, "cannot remove a snapshot that has no handler: "+err.Error())
+		}
 	}
 }
 
