@@ -14,10 +14,7 @@ import (
 	"hawser"
 )
 
-var (
-	errHasRoute   = errors.New("hawser: the server is connected, so replication moves to Hawser")
-	errOwnRequest = errors.New("hawser: this server itself is at the address of the other one")
-)
+var errOwnRequest = errors.New("hawser: this server itself is at the address of the other one")
 
 // stockClients has separate raft.NetworkTransports for each server, because such a transport
 // cannot close the connections to a single one. A transport of NewOver has one. Any goroutine can use it.
@@ -182,30 +179,75 @@ func (clients clientsByLane) closeIf(isUnwanted func(stockLane) bool) {
 type stockMethod[Request, Response any] func(
 	raft.Transport, raft.ServerID, raft.ServerAddress, *Request, *Response) error
 
-// overStock makes a request over the stock transport. That transport can wait for its whole timeout
-// after an outage, so a slow request is given up when the server has a route, and at Close.
-func overStock[Request, Response any](t *Transport, method stockMethod[Request, Response],
-	id raft.ServerID, to raft.ServerAddress, request *Request, response *Response) error {
-	sent, received := *request, new(Response) // Raft reuses its own.
-	ended := make(chan error, 1)
-	go func() { ended <- method(t.clientForRequest(id, to, &sent), id, to, &sent, received) }()
-	for patience := connectTime; ; patience = recheckTime {
+// linkMethod is a method of connection that makes a request.
+type linkMethod[Request, Response any] func(*connection, *Request, *Response) error
+
+// attempt is the result of a request over one of the two transports.
+type attempt[Response any] struct {
+	response Response
+	err      error
+}
+
+// beginAttempt makes a request on another goroutine, with a copy because Raft reuses its own.
+func beginAttempt[Request, Response any](request Request, send func(*Request, *Response) error,
+) <-chan *attempt[Response] {
+	ended := make(chan *attempt[Response], 1)
+	go func() {
+		result := new(attempt[Response])
+		result.err = send(&request, &result.response)
+		ended <- result
+	}()
+	return ended
+}
+
+// overStock makes a request over the stock transport. If that fails or is slow, as it can be for its whole
+// timeout after an outage, the request also takes the link as soon as there is one. The first response
+// counts. Raft pauses for up to 10 s after an error, so it gets one only if no attempt is left.
+func overStock[Request, Response any](t *Transport, stock stockMethod[Request, Response],
+	link linkMethod[Request, Response], id raft.ServerID, to raft.ServerAddress,
+	request *Request, response *Response) error {
+	first := beginAttempt(*request, func(request *Request, response *Response) error {
+		return t.checkStockResponse(id, response, stock(t.clientForRequest(id, to, request), id, to, request, response))
+	})
+	var second <-chan *attempt[Response]
+	var last *attempt[Response]
+	var repeated time.Time
+	for patience := connectTime; first != nil || second != nil; patience = recheckTime {
 		select {
-		case err := <-ended:
-			if err = t.checkStockResponse(id, received, err); err == nil {
-				*response = *received
-			}
-			t.members.contacts.note(id, err)
-			return err
+		case last = <-first:
+			first = nil
+			t.members.contacts.note(id, last.err)
+		case last = <-second:
+			second = nil
 		case <-time.After(patience):
 			t.members.contacts.noteDelay(id)
-			if _, err := t.connect(id, to); err == nil {
-				return errHasRoute
-			}
 		case <-t.open.Done():
 			return hawser.ErrStopped
 		}
+		if last != nil && last.err == nil {
+			*response = last.response
+			return nil
+		}
+		// Raft cannot repeat the request while the stock transport keeps it waiting.
+		isDue := repeated.IsZero() || (first != nil && time.Since(repeated) > connectTime/2)
+		if second != nil || !isDue {
+			continue
+		}
+		if c, err := t.connect(id, to); err == nil {
+			repeated, second = time.Now(), beginAttempt(*request, func(request *Request, response *Response) error {
+				return overLink(c, link, id, request, response)
+			})
+		}
 	}
+	return last.err
+}
+
+// overLink makes a request over a link, and checks who has responded.
+func overLink[Request, Response any](c *connection, link linkMethod[Request, Response], id raft.ServerID,
+	request *Request, response *Response) error {
+	err := link(c, request, response)
+	header := headerOf(response)
+	return c.checkResponse(id, &header, err)
 }
 
 // checkStockResponse returns err, or else an error if another server has responded. It then closes the

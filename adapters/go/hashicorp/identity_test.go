@@ -24,6 +24,8 @@ func respondAs(t *testing.T, transport raft.Transport, id string) {
 			rpc.Respond(&raft.RequestVoteResponse{RPCHeader: header, Granted: true}, nil)
 		case *raft.RequestPreVoteRequest:
 			rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: header, Granted: true}, nil)
+		case *raft.TimeoutNowRequest:
+			rpc.Respond(&raft.TimeoutNowResponse{RPCHeader: header}, nil)
 		case *raft.InstallSnapshotRequest:
 			_, err := io.ReadAll(rpc.Reader)
 			rpc.Respond(&raft.InstallSnapshotResponse{Success: true}, err)

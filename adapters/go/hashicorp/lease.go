@@ -21,12 +21,15 @@ var errLaterTerm = errors.New("the server has begun a later term")
 // term, after a failed LeadershipTransfer until the next term, and with NewBeside or Attach.
 //
 // Only the servers that use NewRaft or NewRaftWith count for the majority, each for at most its own
-// LeaderLeaseTimeout. The clocks must keep running. A server that lowers that timeout or leaves
-// Hawser must stay down for the earlier timeout, because it forgets its promise in a restart.
+// LeaderLeaseTimeout. A server that lowers that timeout or leaves Hawser must stay down for the
+// earlier timeout, because it forgets its promise in a restart.
+//
+// The clocks must keep running. That of a paused virtual machine or a suspended system stops, so a
+// replaced leader can allow a stale read when it resumes. Where that can happen, use Raft's Barrier.
 //
 // Raft's State does not suffice for a read with any transport. Raft counts its lease from the arrival
-// of responses, and checks it in the loop that writes the log, so a pause or a slow disk leaves a
-// replaced leader in that state.
+// of responses, and checks it in the loop that writes the log, so a stalled process or a slow disk
+// leaves a replaced leader in that state.
 func (t *Transport) ReadBarrier(timeout time.Duration) error {
 	r := t.raft.Load()
 	if r == nil {

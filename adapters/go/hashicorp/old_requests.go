@@ -33,13 +33,18 @@ func (t *Transport) serveOld(rpc raft.RPC, handle func(raft.RPC)) {
 		return
 	}
 	t.heartbeats.expectChange()
+	request, isAppend := rpc.Command.(*raft.AppendEntriesRequest)
+	hasHeartbeat := isAppend && isHeartbeat(request)
+	if hasHeartbeat {
+		t.dialOrder.onHeartbeat(anyLeader)
+	}
 	if node := t.linkedSender(rpc.Command); node != 0 {
 		t.serveLinkedHeartbeat(rpc, node, handle)
 		return
 	}
 	t.members.contacts.note(raft.ServerID(headerOf(rpc.Command).ID), nil)
 	// The sender of a snapshot sends its heartbeats this way until its link is back.
-	if request, isAppend := rpc.Command.(*raft.AppendEntriesRequest); !isAppend || !isHeartbeat(request) {
+	if !hasHeartbeat {
 		t.snapshots.dropInterrupted()
 	}
 	switch request := rpc.Command.(type) {

@@ -129,16 +129,10 @@ func TestHeartbeatsReachServerWhoseRaftDoesNotRespondToProbe(t *testing.T) {
 	}
 }
 
-func TestStalledRequestOverStockTransportEndsWithRouteOrClose(t *testing.T) {
+func TestStalledRequestOverStockTransportEndsWithClose(t *testing.T) {
 	t.Parallel()
-	over, mute := newOver(t, anyPort, testOptions(t)), newOver(t, anyPort, testOptions(t))
-	stalled := func(to raft.Transport) error {
-		return overStock(over, raft.Transport.RequestVote, "", to.LocalAddr(),
-			&raft.RequestVoteRequest{}, &raft.RequestVoteResponse{})
-	}
-	expectErrorWith(t, stalled(mute), errHasRoute.Error())
-	old := newOld(t, anyPort, io.Discard)
-	ended := inBackground(func() error { return stalled(old) })
+	over, old := newOver(t, anyPort, testOptions(t)), newOld(t, anyPort, io.Discard)
+	ended := inBackground(target{over, "", old.LocalAddr()}.vote)
 	receive(t, old.Consumer())
 	must(t, over.Close())
 	expectErrorWith(t, receive(t, ended), hawser.ErrStopped.Error())

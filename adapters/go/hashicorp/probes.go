@@ -71,6 +71,13 @@ func (l *sharedLayer) dialHawser(ctx context.Context, address string) (net.Conn,
 	if l.transport.routes.hasUsable(address) { // The link moves after a gap, and must not wait.
 		return l.dialUntil(ctx, address)
 	}
+	if l.hasStockPort(address) {
+		done, err := l.transport.dialOrder.admit(ctx, address)
+		defer done()
+		if err != nil {
+			return nil, err
+		}
+	}
 	select {
 	case conn := <-l.probes.spare(address):
 		return conn, nil

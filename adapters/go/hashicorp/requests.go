@@ -69,8 +69,10 @@ func (t *Transport) AppendEntries(id raft.ServerID, to raft.ServerAddress,
 	t.members.seen.sendAppend(request)
 	c, err := t.connect(id, to)
 	switch {
+	case err == errUseOldTransport && isHeartbeat(request):
+		return overStock(t, t.stockHeartbeat, (*connection).appendEntries, id, to, request, response)
 	case err == errUseOldTransport:
-		return overStock(t, raft.Transport.AppendEntries, id, to, request, response)
+		return overStock(t, raft.Transport.AppendEntries, (*connection).appendEntries, id, to, request, response)
 	case err != nil:
 		return err
 	}
@@ -110,12 +112,16 @@ func (t *Transport) RequestVote(id raft.ServerID, to raft.ServerAddress,
 	switch {
 	// Over the stock transport, the vote of a transfer would wait for the lease.
 	case err == errUseOldTransport, err == nil && !request.LeadershipTransfer && c.delaysVote():
-		return overStock(t, raft.Transport.RequestVote, id, to, request, response)
+		return overStock(t, raft.Transport.RequestVote, (*connection).requestVote, id, to, request, response)
 	case err != nil:
 		return err
 	}
-	err = c.call(voteEndpoint, hawser.Urgent, request, response)
-	return c.checkResponse(id, &response.RPCHeader, err)
+	return overLink(c, (*connection).requestVote, id, request, response)
+}
+
+func (c *connection) requestVote(request *raft.RequestVoteRequest,
+	response *raft.RequestVoteResponse) error {
+	return c.call(voteEndpoint, hawser.Urgent, request, response)
 }
 
 // RequestPreVote implements raft.WithPreVote.
@@ -125,12 +131,16 @@ func (t *Transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress,
 	c, err := t.connect(id, to)
 	switch {
 	case err == errUseOldTransport, err == nil && c.delaysVote():
-		return overStock(t, requestPreVote, id, to, request, response)
+		return overStock(t, requestPreVote, (*connection).requestPreVote, id, to, request, response)
 	case err != nil:
 		return err
 	}
-	err = c.call(preVoteEndpoint, hawser.Urgent, request, response)
-	return c.checkResponse(id, &response.RPCHeader, err)
+	return overLink(c, (*connection).requestPreVote, id, request, response)
+}
+
+func (c *connection) requestPreVote(request *raft.RequestPreVoteRequest,
+	response *raft.RequestPreVoteResponse) error {
+	return c.call(preVoteEndpoint, hawser.Urgent, request, response)
 }
 
 // TimeoutNow implements raft.Transport.
@@ -141,10 +151,15 @@ func (t *Transport) TimeoutNow(id raft.ServerID, to raft.ServerAddress,
 	c, err := t.connect(id, to)
 	switch {
 	case err == errUseOldTransport:
-		return overStock(t, raft.Transport.TimeoutNow, id, to, request, response)
+		return overStock(t, raft.Transport.TimeoutNow, (*connection).timeoutNow, id, to, request, response)
 	case err != nil:
 		return err
 	}
+	return c.timeoutNow(request, response)
+}
+
+func (c *connection) timeoutNow(request *raft.TimeoutNowRequest,
+	response *raft.TimeoutNowResponse) error {
 	return c.call(timeoutNowEndpoint, hawser.Urgent, request, response)
 }
 
@@ -159,6 +174,11 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress,
 	c, err := t.connect(id, to)
 	if err == nil || err == errUseOldTransport {
 		err = t.identify(c, id, to, request)
+	}
+	if err == nil && c == nil { // The response can have come over a new link, and then names only its server.
+		if c, _ = t.connect(id, to); c != nil {
+			err = t.identify(c, id, to, request)
+		}
 	}
 	if err != nil {
 		return errorOfSnapshot(err)
@@ -183,7 +203,7 @@ func (t *Transport) identify(c *connection, id raft.ServerID, to raft.ServerAddr
 	var response raft.AppendEntriesResponse
 	switch {
 	case c == nil:
-		return overStock(t, raft.Transport.AppendEntries, id, to, heartbeat, &response)
+		return overStock(t, raft.Transport.AppendEntries, (*connection).appendEntries, id, to, heartbeat, &response)
 	case c.server.get() == nil:
 		return c.checkResponse(id, &response.RPCHeader, c.appendEntries(heartbeat, &response))
 	}

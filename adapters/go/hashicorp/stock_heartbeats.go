@@ -56,13 +56,35 @@ func (c *connection) heartbeat(id raft.ServerID, to raft.ServerAddress,
 		noted := *request
 		//lint:ignore SA1019 Raft reads this field only if Addr is empty.
 		noted.Leader = withNote(noted.Leader, nodeMark, t.nodeID)
-		if overStock(t, raft.Transport.AppendEntries, id, to, &noted, response) == nil {
-			return time.Duration(cutNote(&response.Addr, promiseMark)), nil
-		}
-		now := time.Now()
-		c.stockFailed.Store(&now)
+		err := overStock(t, t.stockHeartbeat, (*connection).repeatHeartbeat, id, to, &noted, response)
+		return time.Duration(cutNote(&response.Addr, promiseMark)), err
 	}
 	return c.promise(), c.checkResponse(id, &response.RPCHeader, c.appendEntries(request, response))
+}
+
+// stockHeartbeat is the stockMethod for a heartbeat.
+func (t *Transport) stockHeartbeat(stock raft.Transport, id raft.ServerID, to raft.ServerAddress,
+	request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) error {
+	err := stock.AppendEntries(id, to, request, response)
+	if err != nil && t.dialOrder.awaits(id) { // The pooled connection has probably ended with the link.
+		err = stock.AppendEntries(id, to, request, response)
+	}
+	if err == nil {
+		t.dialOrder.onHeartbeat(id)
+	}
+	return err
+}
+
+// repeatHeartbeat is the linkMethod for a heartbeat with a note. The response gets its note here.
+func (c *connection) repeatHeartbeat(request *raft.AppendEntriesRequest,
+	response *raft.AppendEntriesResponse) error {
+	now := time.Now()
+	c.stockFailed.Store(&now)
+	//lint:ignore SA1019 Raft reads this field only if Addr is empty.
+	cutNote(&request.Leader, nodeMark)
+	err := c.appendEntries(request, response)
+	response.Addr = withNote(response.Addr, promiseMark, uint64(c.promise()))
+	return err
 }
 
 // linkedSender removes the note from a request of the stock transport. It returns the node that has

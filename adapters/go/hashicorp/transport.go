@@ -6,7 +6,7 @@
 // node behind an address. attach.go creates the Raft, members.go passes its configuration to Hawser,
 // elections.go implements the option fast_election, and lease.go reads without a round trip.
 // connection.go and greeting.go know which server a node is, and transfer.go checks leadership transfers.
-// over.go, layer.go, probes.go and admission.go use the connections of the program. beside.go,
+// over.go, layer.go, probes.go, dial_order.go and admission.go use the program's connections. beside.go,
 // fallback*.go, cluster_mark.go, old_requests.go and stock_heartbeats.go use the stock transport. The
 // files compat_*.go serve servers with earlier releases of Hawser.
 package hashicorp
@@ -65,6 +65,7 @@ type Transport struct {
 	admission  *admission    // Nil without a layer.
 	clients    *stockClients // Nil without a layer.
 	peers      peers
+	dialOrder  dialOrder
 	routes     routes
 	members    members
 	lease      lease
@@ -153,6 +154,7 @@ func start(address string, options hawser.Options, layer *sharedLayer) (*Transpo
 	t.open, t.close = context.WithCancel(context.Background())
 	t.removeUnusable(options.More)
 	t.peers.init(t)
+	t.dialOrder.init(options.More["fast_election"] == "direct")
 	t.routes.init(t)
 	t.members.init(t)
 	t.lease.promised = time.Now() // An earlier process can have accepted a heartbeat.
@@ -256,6 +258,7 @@ func (t *Transport) onConnected(node uint64, connected bool, _ string) {
 	t.admission.forget(node)
 	if t.layer != nil {
 		t.lease.interrupt() // The server can return without Hawser, and then keeps no promise.
+		t.dialOrder.onLinkLost()
 	}
 	t.routes.lose(node, errConnectionLost)
 	t.inbox.forget(node)
