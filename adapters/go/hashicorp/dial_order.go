@@ -7,10 +7,13 @@ package hashicorp
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"hawser"
 )
 
 const (
@@ -25,8 +28,7 @@ var errDialPending = errors.New("an earlier dial has not ended")
 // dialOrder knows whether heartbeats are missing since the loss of a link. A transport has one, which
 // acts only with NewOver. Any goroutine can use it.
 type dialOrder struct {
-	needsRefusals bool     // With fast_election=direct, a refused dial starts the election.
-	pending       sync.Map // Its keys are the addresses that admit has let pass.
+	pending sync.Map // Its keys are the addresses that admit has let pass.
 
 	mu       sync.Mutex
 	delayMax time.Duration
@@ -36,8 +38,8 @@ type dialOrder struct {
 	endDelay context.CancelFunc
 }
 
-func (o *dialOrder) init(needsRefusals bool) {
-	o.needsRefusals, o.delayMax = needsRefusals, dialDelayMax
+func (o *dialOrder) init() {
+	o.delayMax = dialDelayMax
 	o.passed = map[raft.ServerID]time.Time{}
 	o.delay, o.endDelay = context.WithTimeout(context.Background(), 0)
 }
@@ -94,15 +96,29 @@ func (o *dialOrder) wait(ctx context.Context) error {
 
 // admit returns when the node may dial an address. The caller must call done after the dial, also if there
 // is an error. The node repeats a slow dial every 50 ms, and ignores the failure of such a repetition.
-func (o *dialOrder) admit(ctx context.Context, address string) (done func(), err error) {
+func (o *dialOrder) admit(ctx context.Context, address string, isUrgent bool) (done func(), err error) {
 	if o.currentDelay().Err() != nil {
 		return func() {}, nil
 	}
 	if _, isRepeated := o.pending.LoadOrStore(address, nil); isRepeated {
 		return func() {}, errDialPending
 	}
-	if !o.needsRefusals {
+	if !isUrgent {
 		err = o.wait(ctx)
 	}
 	return func() { o.pending.Delete(address) }, err
+}
+
+// needsRefusal returns true if a refused dial to an address would start an election.
+func (t *Transport) needsRefusal(address string) bool {
+	e := t.elections
+	if e == nil || !e.isDirect {
+		return false
+	}
+	e.mu.Lock()
+	leader := e.leader
+	e.mu.Unlock()
+	t.peers.mu.Lock()
+	defer t.peers.mu.Unlock()
+	return slices.Contains(t.peers.addresses[leader], hawser.AppAddress(address))
 }

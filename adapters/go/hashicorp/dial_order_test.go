@@ -77,16 +77,29 @@ func TestLinkIsDialedAfterResetAlthoughHeartbeatsEnd(t *testing.T) {
 func TestDialThatCanBeEvidenceDoesNotWaitButIsNotRepeated(t *testing.T) {
 	t.Parallel()
 	var order dialOrder
-	order.init(true)
+	order.init()
 	order.delayMax = patience
 	order.onHeartbeat(anyLeader)
 	order.onLinkLost()
 	for range 2 {
-		done, err := order.admit(t.Context(), "leader")
+		done, err := order.admit(t.Context(), "leader", true)
 		must(t, err)
-		if _, err = order.admit(t.Context(), "leader"); err != errDialPending {
+		if _, err = order.admit(t.Context(), "leader", true); err != errDialPending {
 			t.Errorf("the repetition gets %v", err)
 		}
 		done()
+	}
+}
+
+func TestOnlyDialToLeaderWithDirectCanBeEvidence(t *testing.T) {
+	t.Parallel()
+	for _, mode := range []string{"on", "direct"} {
+		voter, leader := newOver(t, anyPort, testOptions(t, "fast_election="+mode)), newTransport(t)
+		connect(t, voter, leader)
+		must(t, voter.elections.admit(leader.nodeID))
+		voter.elections.finish(leader.nodeID, 2)
+		if voter.needsRefusal(leader.address) != (mode == "direct") || voter.needsRefusal("other") {
+			t.Errorf("%s: the wrong dials wait", mode)
+		}
 	}
 }

@@ -29,6 +29,7 @@ var errElecting = errors.New("the server has lost its leader, and takes part in 
 // Nothing waits for Raft's main loop with the lock.
 type elections struct {
 	transport    *Transport
+	isDirect     bool        // The option is fast_election=direct.
 	isAttachLate atomic.Bool // attachTime has passed without a Raft.
 
 	mu           sync.Mutex

@@ -72,7 +72,7 @@ func (l *sharedLayer) dialHawser(ctx context.Context, address string) (net.Conn,
 		return l.dialUntil(ctx, address)
 	}
 	if l.hasStockPort(address) {
-		done, err := l.transport.dialOrder.admit(ctx, address)
+		done, err := l.transport.dialOrder.admit(ctx, address, l.transport.needsRefusal(address))
 		defer done()
 		if err != nil {
 			return nil, err

@@ -154,7 +154,7 @@ func start(address string, options hawser.Options, layer *sharedLayer) (*Transpo
 	t.open, t.close = context.WithCancel(context.Background())
 	t.removeUnusable(options.More)
 	t.peers.init(t)
-	t.dialOrder.init(options.More["fast_election"] == "direct")
+	t.dialOrder.init()
 	t.routes.init(t)
 	t.members.init(t)
 	t.lease.promised = time.Now() // An earlier process can have accepted a heartbeat.
@@ -167,7 +167,7 @@ func start(address string, options hawser.Options, layer *sharedLayer) (*Transpo
 		t.admission = &admission{transport: t, tokens: map[uint64]string{}}
 	}
 	if hasFastElection(options.More) {
-		t.elections = &elections{transport: t}
+		t.elections = &elections{transport: t, isDirect: options.More["fast_election"] == "direct"}
 	}
 
 	// The event loop starts inside hawser.New, but must not use t.node or the limits before they are set.
