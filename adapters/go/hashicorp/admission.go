@@ -134,9 +134,6 @@ func hasAcceptedLink(node *hawser.Node, peer uint64) bool {
 func (l *sharedLayer) presentToken(address string, token []byte) error {
 	ctx, cancel := context.WithTimeout(l.transport.open, max(firstByteTime, l.transport.Timeout))
 	defer cancel()
-	if err := l.transport.dialOrder.wait(ctx); err != nil {
-		return err
-	}
 	conn, err := l.dialUntil(ctx, address)
 	if err != nil {
 		return fmt.Errorf("%w: %w", errNotAdmitted, err)

@@ -95,9 +95,10 @@ func TestOnlyDialToLeaderWithDirectCanBeEvidence(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []string{"on", "direct"} {
 		voter, leader := newOver(t, anyPort, testOptions(t, "fast_election="+mode)), newTransport(t)
-		connect(t, voter, leader)
-		must(t, voter.elections.admit(leader.nodeID))
-		voter.elections.finish(leader.nodeID, 2)
+		must(t, voter.peers.set(leader.nodeID, leader.address))
+		voter.elections.mu.Lock()
+		voter.elections.setLeader(leader.nodeID, 2)
+		voter.elections.mu.Unlock()
 		if voter.needsRefusal(leader.address) != (mode == "direct") || voter.needsRefusal("other") {
 			t.Errorf("%s: the wrong dials wait", mode)
 		}

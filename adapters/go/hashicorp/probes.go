@@ -51,12 +51,13 @@ type probedServer struct {
 }
 
 // probeLog drops the node's warnings about dials to a server without Hawser, which are no fault.
-// sharedLayer.record logs such a server once, and routes.fail one with the same node id.
+// sharedLayer.record logs such a server once, and routes.fail one with the same node id. A dial that
+// dialOrder has declined is no fault either.
 type probeLog struct{ slog.Handler }
 
 func (l probeLog) Handle(ctx context.Context, line slog.Record) error {
 	isLogged := strings.HasSuffix(line.Message, errLacksHawser.Error()) ||
-		strings.Contains(line.Message, "): "+ownIDReason)
+		strings.Contains(line.Message, "): "+ownIDReason) || strings.HasSuffix(line.Message, errDialPending.Error())
 	if line.Level == slog.LevelWarn && isLogged {
 		return nil
 	}

@@ -216,7 +216,10 @@ func (r *routes) reach(server serverAt, timeout time.Duration) (c *connection, e
 		return c, err
 	}
 	if token := c.greeting.Load().token; len(token) > 0 {
-		err = r.transport.layer.presentToken(server.address, token)
+		// If the link ends during the wait, a server without Hawser can be at the address.
+		if err = cmp.Or(r.transport.dialOrder.wait(r.transport.open), c.err()); err == nil {
+			err = r.transport.layer.presentToken(server.address, token)
+		}
 	}
 	return c, err
 }
