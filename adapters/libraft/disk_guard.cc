@@ -5,7 +5,6 @@
 #include "absl/strings/str_cat.h"
 #include "adapters/libraft/leader_watch.h"
 #include "adapters/libraft/write_queue.h"
-#include "base/log.h"
 
 namespace hawser::libraft {
 namespace {
@@ -104,7 +103,7 @@ void DiskGuard::EndPut(const DiskPut& put, int status) {
     const std::string why = absl::StrCat("cannot store a snapshot: ", raft_strerror(status));
     if (put.replaces_log || !kRepeatsFailedSnapshot) {
       on_failure_(why);
-    } else if (LogThis(++failed_snapshots_)) {
+    } else if (snapshot_log_.ShouldLog(why)) {
       network_->LogError(absl::StrCat(why, "; the log grows until the disk takes one"));
     }
   }

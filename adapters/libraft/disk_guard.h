@@ -12,6 +12,7 @@
 #include "absl/strings/string_view.h"
 #include "adapters/libraft/libraft.h"
 #include "adapters/libraft/raft_network.h"
+#include "base/log_limiter.h"
 
 namespace hawser::libraft {
 
@@ -65,7 +66,7 @@ class DiskGuard {
   const std::function<void(absl::string_view why)> on_failure_;
   int open_appends_ = 0;
   int term_status_ = 0;  // What SetTerm returns.
-  uint64_t failed_snapshots_ = 0;
+  LogLimiter snapshot_log_;
   std::vector<raft_io_append*> withheld_appends_;
   std::vector<raft_io_snapshot_put*> withheld_puts_;
 };

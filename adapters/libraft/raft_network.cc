@@ -315,7 +315,8 @@ SendResult RaftNetwork::Pass(const raft_message& message, const MessageView& vie
 }
 
 void RaftNetwork::Refuse(SendRequest* request, const raft_message& message, absl::string_view why) {
-  if (LogThis(++refused_)) {
+  ++refused_;
+  if (refusal_log_.ShouldLog(why)) {
     const LogScope log(options_.transport.node_id, &options_.transport.log_sink);
     Log(LogLevel::kWarning,
         absl::StrCat("libraft: cannot send message (", KindOf(message), ") to server ",
@@ -449,7 +450,8 @@ bool RaftNetwork::ReadWithinMemory(NodeId from, GroupId group, const MessageView
 }
 
 void RaftNetwork::LogDropped(NodeId from, absl::string_view what, absl::string_view why) {
-  if (!LogThis(++dropped_)) return;
+  ++dropped_;
+  if (!drop_log_.ShouldLog(why)) return;
   Log(LogLevel::kWarning, absl::StrCat("libraft: dropped ", what, " from server ", from, ": ", why,
                                        "; ", dropped_, " messages dropped so far"));
 }

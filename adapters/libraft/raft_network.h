@@ -22,6 +22,7 @@
 #include "adapters/libraft/send_requests.h"
 #include "adapters/libraft/snapshot_installer.h"
 #include "adapters/libraft/snapshot_sender.h"
+#include "base/log_limiter.h"
 #include "transport/transport.h"
 
 namespace hawser::libraft {
@@ -158,6 +159,8 @@ class RaftNetwork final : public RaftHandler {
   bool received_ = false;  // libraft has received a message since the last Turn has begun.
   uint64_t refused_ = 0;
   uint64_t dropped_ = 0;
+  LogLimiter refusal_log_;
+  LogLimiter drop_log_;
   std::unique_ptr<Transport> transport_;
   std::shared_ptr<void> admin_;  // Has no type, so that this class needs no library of the server.
 };

@@ -125,7 +125,7 @@ void SnapshotInstaller::Advance(raft_io_recv_cb receive) {
     Install install = std::move(installs_.front());
     installs_.pop_front();
     const absl::Status status = ResultOf(install);
-    if (!status.ok() && LogThis(++failed_)) {
+    if (!status.ok() && failure_log_.ShouldLog(status.message())) {
       Log(LogLevel::kWarning, absl::StrCat("libraft: snapshot ", install.last_index,
                                            " was received but not installed: ", status.message()));
     }

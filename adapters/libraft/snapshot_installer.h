@@ -11,6 +11,7 @@
 #include "adapters/libraft/libraft.h"
 #include "adapters/libraft/raft_members.h"
 #include "adapters/libraft/raft_messages.h"
+#include "base/log_limiter.h"
 #include "transport/content.h"
 
 namespace hawser::libraft {
@@ -73,7 +74,7 @@ class SnapshotInstaller {
   const RaftMembers* const members_;
   std::deque<Install> installs_;
   uint64_t waiting_bytes_max_ = 0;
-  uint64_t failed_ = 0;
+  LogLimiter failure_log_;
 };
 
 }  // namespace hawser::libraft
