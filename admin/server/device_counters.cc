@@ -83,8 +83,9 @@ void AddDeviceCounters(const std::string& root, Diagnosis* diagnosis) {
       for (const char* kind : {"counters", "hw_counters"}) {
         for (const fs::path& file : PathsIn(port / kind)) {
           uint64_t value = 0;
-          if (std::ifstream(file) >> value)
+          if (std::ifstream(file) >> value) {
             Add(device.filename(), file.filename(), value, diagnosis);
+          }
         }
       }
       for (const fs::path& file : PathsIn(port / "gid_attrs/ndevs")) {

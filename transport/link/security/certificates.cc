@@ -298,8 +298,9 @@ absl::StatusOr<CertificateFacts> CheckCertificates(const CertificateSet& set,
                                                    const TlsLimits& limits) {
   ERR_clear_error();
   // Without working providers, valid files would look damaged.
-  if (unsigned char byte = 0; RAND_bytes(&byte, 1) != 1)
+  if (unsigned char byte = 0; RAND_bytes(&byte, 1) != 1) {
     return OpenSslError("provide random bytes");
+  }
   Owned<SSL_CTX> tls = MakeContext();
   if (tls == nullptr) return OpenSslError("set up TLS");
   const std::vector<Owned<X509>> chain = ReadCertificates(set.certificate);
