@@ -144,6 +144,8 @@ func (c *programs) start(p *program, withHawser bool) {
 		must(c.t, err)
 		server, err = p.hawser.NewRaft(config, p.fsm, p.store, p.store, snapshots)
 	} else {
+		// With the default of 2, a stock pipeline can block for ever after a rejection, and Shutdown with it.
+		network.MaxRPCsInFlight = 128
 		transport := raft.NewNetworkTransportWithConfig(network)
 		server, err = raft.NewRaft(config, p.fsm, p.store, p.store, snapshots, transport)
 	}

@@ -114,3 +114,20 @@ func TestStockPipelineGoesOnOverNewLink(t *testing.T) {
 		}
 	}
 }
+
+// Raft stops reading after a rejection, but can send further appends before it closes the pipeline.
+func TestStockPipelineTakesAppendsWhoseResponsesAreNotRead(t *testing.T) {
+	t.Parallel()
+	over, old := newOver(t, anyPort, testOptions(t)), newOld(t, anyPort, io.Discard)
+	respondAs(t, old, "follower")
+	over.layer.record(string(old.LocalAddr()), errLacksHawser)
+	p, err := over.AppendEntriesPipeline("follower", old.LocalAddr())
+	must(t, err)
+	defer p.Close()
+	for range 64 {
+		must(t, receive(t, inBackground(func() error {
+			_, err := p.AppendEntries(appendOf(1, 1), &raft.AppendEntriesResponse{})
+			return err
+		})))
+	}
+}
