@@ -278,14 +278,19 @@ TEST_F(PeerCompressionTest, MessageWithMoreBlocksThanFragmentNumbersArrives) {
   std::mt19937 random;  // NOLINT(cert-msc51-cpp): always the same bytes.
   std::string data(4100, '\0');
   for (char& byte : data) byte = static_cast<char>(random());
-  std::vector<EntryView> entries(65536);
-  for (EntryView& entry : entries) entry.data = data;
+  std::vector<EntryView> entries(66000);
   MessageView append = TestMessage(MessageType::kApp);
+  for (size_t i = 0; i < entries.size(); ++i) {
+    entries[i].term = append.term;
+    entries[i].index = append.index + 1 + i;
+    entries[i].data = data;
+  }
   append.entries = entries;
   FakeCluster cluster;
   const auto add = [&](NodeId id) {
     Options options = OptionsOf(id, Compression::kOn);
     options.message_bytes_max = 500 << 20;
+    options.message_entries_max = 66000;
     options.tuning.grpc_frame_bytes_max = 8192;
     return cluster.Add(options);
   };
@@ -297,7 +302,7 @@ TEST_F(PeerCompressionTest, MessageWithMoreBlocksThanFragmentNumbersArrives) {
       cluster.RunUntil([&] { return !b->raft.messages.empty() || a->raft.unreachable > 0; }));
   ASSERT_EQ(b->raft.messages.size(), 1u);
   const auto& arrived = b->raft.messages[0].data;
-  EXPECT_EQ(std::count(arrived.begin(), arrived.end(), data), 65536);
+  EXPECT_EQ(std::count(arrived.begin(), arrived.end(), data), 66000);
 }
 
 }  // namespace
