@@ -32,7 +32,8 @@ constexpr Cause kCauses[] = {
     {"certificate verify failed",
      "the CA in --tls_ca_file has not issued the certificate of the server, or it has expired"},
     {"Failed to create security handshaker",
-     "--tls_key_file does not match --tls_certificate_file, or one of the files is not PEM"},
+     "--tls_key_file does not match --tls_certificate_file, one of the files is not PEM, or "
+     "OpenSSL has no working provider (openssl rand -hex 1 then fails with the reason)"},
     {"http1.x server", "this is the port of a web server, such as the status page"},
     {"Failed parsing HTTP/2", "another program uses this port"},
     {"DNS resolution failed", "the host name cannot be resolved"},
