@@ -1,5 +1,6 @@
 """Tests the checks of progress and memory, and which failures are excused, without a cluster."""
 
+import argparse
 import tempfile
 import unittest
 from pathlib import Path
@@ -13,13 +14,14 @@ from driver import member
 from driver.member import Member, Process, Program
 from driver.network import LoopbackHost
 from driver.setups import Setup
+from soak.commands import Commands, recorded_as
 from soak.memory import MemoryLimit
 from soak.plan import MIB, Plan
 from soak.progress import CatchUp, Disturbances, Position, Service
 from soak.rafts import RAFTS
 from soak.site import Programs
-from soak.trial import Tally
-from waiting import Broken, Stalled
+from soak.trial import Tally, Trial
+from waiting import Broken, Crashed, Stalled
 
 PROGRAM = Program(Path("prefix"), Path("member"), "hawser")
 PLAN = Plan(RAFTS["hashicorp"], 1, options={"memory_bytes_max": 16 * MIB})
@@ -125,6 +127,39 @@ class ExcusesTest(unittest.TestCase):
         self.assertEqual(Tally(excused=1), self.soak(self.OUTAGE, self.OUTAGE))
         for stock in (None, Stalled("shutdown", "it hangs"), Broken("a crash")):
             self.assertRaisesRegex(Broken, "no writes", self.soak, self.OUTAGE, stock)
+
+    def test_known_exit_of_a_raft_is_excused_only_if_the_stock_transport_has_it(self) -> None:
+        crash = Crashed("exit -16")
+        self.assertEqual(Tally(excused=1), self.soak(crash, crash))
+        for stock in (None, self.OUTAGE):
+            self.assertRaisesRegex(Broken, "exit -16", self.soak, crash, stock)
+
+    def test_run_with_over_a_third_of_excused_clusters_is_inconclusive(self) -> None:
+        def run(*tallies: Tally) -> list[Tally]:
+            arguments = argparse.Namespace(minutes=0, transport="hawser", seed=1, outage_s=10)
+            with mock.patch.object(run_soak, "run_cluster", side_effect=tallies):
+                return list(run_soak.soak(RAFTS["etcd"], Programs(PROGRAM), arguments))
+
+        excused, passed = Tally(excused=1), Tally(clusters=1)
+        self.assertEqual(3, len(run(excused, passed, passed)))
+        self.assertRaisesRegex(Broken, "inconclusive: 2 of 3", run, excused, passed, excused)
+
+    def test_stall_does_not_hide_a_wrong_history(self) -> None:
+        for order, text in (((0, 1), "no writes"), ((0, 1, 1), "twice"), ((1, 0), "follows"),
+                            ((0, 2), "skipped")):
+            commands, numbers = Commands(), []
+            for _ in range(3):
+                serials = commands.begin_sized(1, 100)
+                commands.acknowledge(serials)
+                numbers.append(recorded_as(serials[0], 100))
+            commands.compare([numbers[each] for each in order])
+            watcher = mock.Mock(failure=self.OUTAGE, **{"raise_failure.side_effect": self.OUTAGE})
+            parts = dict.fromkeys(("Site", "leaks", "operator_view", "waiting"), mock.DEFAULT)
+            with mock.patch.multiple("soak.trial", Commands=mock.Mock(return_value=commands),
+                                     Watcher=mock.Mock(return_value=watcher), **parts):
+                trial = Trial(PLAN, Programs(PROGRAM), 10)
+                self.addCleanup(trial.close, keep_files=False)
+                self.assertRaisesRegex(Broken, text, trial.run, 0)
 
     def test_wrong_data_has_no_excuse(self) -> None:
         self.assertRaisesRegex(Broken, "stale", self.soak, Broken("stale"), Broken("stale"))

@@ -31,8 +31,6 @@ from waiting import Broken, Crashed, Stalled
 # For each step of the driver, and for a follower that stands still. It grows with --outage-s.
 PATIENCE_S = 40
 MINUTES = 3
-# How long a soak goes on after its time if no cluster has passed yet.
-OVERTIME_S = 150
 
 
 def command_for(raft: Raft, seed: int, arguments: argparse.Namespace) -> str:
@@ -73,12 +71,19 @@ def possible_plan(raft: Raft, seed: int, programs: Programs) -> Plan:
                    moves=plan.moves and programs.own is not None)
 
 
-def stalls_without_hawser(stall: Stalled, plan: Plan, programs: Programs, seconds: float,
-                          outage_s: float) -> bool:
-    """True if the same cluster stalls in the same way over the Raft's stock transport."""
+def excusable_kind(failure: Broken, trial: Trial) -> str | None:
+    """Returns the kind of a failure that the Raft itself can cause, or None."""
+    if isinstance(failure, Stalled):
+        return failure.kind
+    return trial.crash_of_raft() if isinstance(failure, Crashed) else None
+
+
+def fails_without_hawser(kind: str, plan: Plan, programs: Programs, seconds: float,
+                         outage_s: float) -> bool:
+    """True if the same cluster fails in the same way over the Raft's stock transport."""
     if not (stock := programs.over_stock_transport()):
         return False
-    print(f"    {stall}; repeating seed {plan.seed} over the stock transport", flush=True)
+    print(f"    Repeating seed {plan.seed} over the stock transport", flush=True)
     trial = Trial(plan, stock, outage_s)
     try:
         trial.run(seconds)
@@ -86,7 +91,7 @@ def stalls_without_hawser(stall: Stalled, plan: Plan, programs: Programs, second
         return False
     except Broken as broken:
         print(f"    Over the stock transport: {broken}", flush=True)
-        return isinstance(broken, Stalled) and broken.kind == stall.kind
+        return excusable_kind(broken, trial) == kind
     finally:
         trial.close(keep_files=False)
 
@@ -99,10 +104,7 @@ def run_cluster(plan: Plan, programs: Programs, seconds: float, outage_s: float)
         trial.run(seconds)
         return trial.tally()
     except Broken as broken:
-        if fault := isinstance(broken, Crashed) and trial.crash_of_raft():
-            print(f"    This cluster has met a fault of {name}: {fault}", flush=True)
-            return Tally()
-        failure = broken
+        failure, kind = broken, excusable_kind(broken, trial)
     except KeyboardInterrupt:
         print(f"    {name} was interrupted after: {trial.last_note}", flush=True)
         raise
@@ -110,10 +112,11 @@ def run_cluster(plan: Plan, programs: Programs, seconds: float, outage_s: float)
         trial.close(keep_files=failure is not None)
     # A much longer repetition could meet an unrelated stall.
     seconds = min(seconds, time.monotonic() - begin + 2 * CALM_S)
-    if isinstance(failure, Stalled) and stalls_without_hawser(failure, plan, programs, seconds,
-                                                              outage_s):
-        print(f"    The stall does not count. Its logs are in {trial.directory}.", flush=True)
-        return Tally(excused=1)
+    if kind:
+        print(f"    {failure}", flush=True)
+        if fails_without_hawser(kind, plan, programs, seconds, outage_s):
+            print(f"    The cluster is excused. Its logs are in {trial.directory}.", flush=True)
+            return Tally(excused=1)
     raise Broken(f"{failure}\n    The logs of the members and faults.log are in {trial.directory}.")
 
 
@@ -123,7 +126,7 @@ def soak(raft: Raft, programs: Programs, arguments: argparse.Namespace) -> Itera
     deadline = begin + 60 * arguments.minutes
     seeds_min = ROTATION if arguments.minutes >= MINUTES else 1
     over = "" if arguments.transport == "hawser" else "the stock transport, with the faults of "
-    passed = 0
+    excused = 0
     for count, seed in enumerate(itertools.count(arguments.seed), 1):
         plan = possible_plan(raft, seed, programs)
         print(f"{raft.name} seed {seed}: {over}{plan}", flush=True)
@@ -134,13 +137,14 @@ def soak(raft: Raft, programs: Programs, arguments: argparse.Namespace) -> Itera
             raise Broken(f"after {time.monotonic() - begin:.0f} s: {broken}\n"
                          f"    To repeat the run: {command_for(raft, seed, arguments)}") from None
         yield tally
-        passed += tally.clusters
+        excused += tally.excused
         if programs.groups and seed % groups.SEED_STEP == 0:
             soak_groups(raft, programs, seed, arguments)
-        if time.monotonic() > deadline and count >= seeds_min and passed:
-            return
-        if time.monotonic() > deadline + OVERTIME_S and not passed:
-            raise Broken("each cluster has met a fault of the Raft, or the machine is too busy")
+        if time.monotonic() > deadline and count >= (ROTATION if excused else seeds_min):
+            break
+    if 3 * excused > count:
+        raise Broken(f"inconclusive: {excused} of {count} clusters have failed over both "
+                     "transports, because of the Raft or of a busy machine")
 
 
 def parse_arguments() -> argparse.Namespace:

@@ -12,7 +12,7 @@ from collections import Counter
 from typing import NamedTuple
 
 from checks.history import CORRUPT, Writes
-from waiting import Broken, expect
+from waiting import Broken, NotYet, expect
 
 NUMBER_BYTES = 8
 SIZE_SHIFT = 32
@@ -89,6 +89,17 @@ class Commands(Writes):
             raise Broken(f"{self.describe(min(surplus))} was applied more often than written")
         missing = Counter(short[serial] for serial in required & short.keys()) - applied
         expect(not missing, f"{missing.total()} short commands are missing")
+
+    def check_agreed(self) -> None:
+        """Raises Broken if the longest history that was seen is wrong. It need not be complete."""
+        with self._checking:
+            times = self.times()
+            last_sent = max((times[each][0] for each in self._serials_of(self._agreed)), default=0)
+            required = {serial for serial, (_, at) in times.items() if at and at < last_sent}
+            try:
+                self.check(list(self._agreed), required)
+            except NotYet as missing:
+                raise Broken(f"acknowledged commands were skipped: {missing}") from None
 
     def _serials_of(self, history: list[int]) -> list[int]:
         """Returns the serial numbers of the commands that have a whole one."""

@@ -19,6 +19,7 @@ class Raft:
     # True if slow disks and restarts can break the adapter of an old release (SECURITY.md).
     old_release_is_fragile: bool = False
     # A text in the log of a member that the Raft ends because of its own fault, and that fault.
+    # Only such a crash is repeated over the stock transport.
     own_crash: tuple[str, str] | None = None
     # True if a follower whose snapshot was interrupted refuses entries until it gets a newer one.
     awaits_snapshots: bool = False

@@ -47,7 +47,7 @@ class Tally:
     moves: int = 0
     shutdowns: int = 0
     failed_disks: int = 0
-    excused: int = 0  # Clusters that have stalled over the stock transport too.
+    excused: int = 0  # Clusters that have failed in the same way over the stock transport too.
     outage_s: float = 0
     peak_mib: int = 0
 
@@ -58,7 +58,7 @@ class Tally:
 
     def __str__(self) -> str:
         rare = {"moves": self.moves, "failed disks": self.failed_disks,
-                "stalls over both transports": self.excused}
+                "excused clusters": self.excused}
         return (f"passed clusters: {self.clusters}, commands: {self.commands:,} "
                 f"({self.mib:,.0f} MiB), reads: {self.reads:,}, faults: {self.faults:,}, "
                 f"leaders: {self.leaders:,}, shutdowns: {self.shutdowns:,}, "
@@ -127,6 +127,7 @@ class Trial:
             self._note(str(watcher.failure))
             metrics = operator_view.metrics_of(watcher.leader)
             watcher.leader.log.with_suffix(".metrics").write_text(metrics, encoding="utf-8")
+            self._commands.check_agreed()
             self._commands.check_staleness()
             watcher.compare_fields()
         watcher.raise_failure()
