@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "tests/support/raw_grpc.h"
 #include "tests/support/recording_raft.h"
@@ -231,11 +232,16 @@ TEST_F(BadInputTest, HundredConnectionsWithoutHelloTimeOut) {
 
 // Runs node 3 in a new process of this program. See BadInputTest::SetUpTestSuite.
 pid_t StartVictim(const std::string& address) {
+  // The child must not allocate: another thread can hold the lock of a sanitizer's allocator.
+  std::string variable = absl::StrCat(kAddressOfNode1, "=", address);
+  std::vector<char*> environment = {variable.data()};
+  for (char** each = environ; *each != nullptr; ++each) environment.push_back(*each);
+  environment.push_back(nullptr);
   const pid_t pid = fork();
   if (pid != 0) return pid;
-  setenv(kAddressOfNode1, address.c_str(), 1);
-  execl("/proc/self/exe", "bad_input_test",
-        "--gtest_filter=BadInputTest.KilledPeerIsReportedWithItsLosses", nullptr);
+  execle("/proc/self/exe", "bad_input_test",
+         "--gtest_filter=BadInputTest.KilledPeerIsReportedWithItsLosses", nullptr,
+         environment.data());
   _exit(1);
 }
 

@@ -4,6 +4,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <csignal>
 #include <cstdlib>
 #include <memory>
 #include <string>
@@ -15,6 +16,7 @@
 #include "tests/support/recording_raft.h"
 #include "tests/support/test_certificates.h"
 #include "tests/support/test_messages.h"
+#include "tests/support/wait_until.h"
 #include "transport/transport.h"
 
 namespace hawser {
@@ -25,17 +27,23 @@ constexpr char kPython[] = "/usr/bin/python3";
 constexpr int kAppends = 200;
 
 pid_t StartPython(const std::string& arguments) {
+  // The child must not allocate: another thread can hold the lock of a sanitizer's allocator.
+  const std::string command =
+      absl::StrCat("PYTHONPATH=tests/integration exec ", kPython, " ", arguments);
   const pid_t pid = fork();
   if (pid != 0) return pid;
-  execl("/bin/sh", "sh", "-c",
-        absl::StrCat("PYTHONPATH=tests/integration exec ", kPython, " ", arguments).c_str(),
-        nullptr);
+  execl("/bin/sh", "sh", "-c", command.c_str(), nullptr);
   _exit(127);
 }
 
+// Returns the status of the process, which is killed if it does not end in time.
 int Wait(pid_t pid) {
   int status = -1;
-  waitpid(pid, &status, 0);
+  if (!WaitUntil([&] { return waitpid(pid, &status, WNOHANG) != 0; }, absl::Minutes(2))) {
+    ADD_FAILURE() << "Python has not ended";
+    kill(pid, SIGKILL);
+    waitpid(pid, &status, 0);
+  }
   return status;
 }
 
