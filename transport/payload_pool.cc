@@ -4,6 +4,7 @@
 
 #include <cstdlib>
 #include <new>
+#include <utility>
 
 #include "base/check.h"
 
@@ -42,6 +43,14 @@ bool PayloadPool::InArena(const void* memory) const {
   return reinterpret_cast<uintptr_t>(memory) - start < arena_.size();
 }
 
+bool PayloadPool::MakeRoomInArena(size_t bytes) {
+  if (arena_.size() - arena_used_ >= bytes) return true;
+  if (arena_.size() < bytes || outstanding_in_arena_ != 0) return false;
+  for (int i = 0; i < kClasses; ++i) free_[i].resize(free_outside_[i]);
+  arena_used_ = 0;
+  return true;
+}
+
 void* PayloadPool::NewMemory(size_t bytes) {
   if (arena_.size() - arena_used_ < bytes) return std::aligned_alloc(alignof(Header), bytes);
   void* memory = arena_.data() + arena_used_;
@@ -56,14 +65,19 @@ absl::Span<char> PayloadPool::Allocate(size_t bytes) {
   const size_t buffer_bytes = kBufferBytesMin << size_class;
   MutexLock lock(&mu_);
   std::vector<Header*>& free = free_[size_class];
-  if (free.empty()) {
-    void* const memory = NewMemory(sizeof(Header) + buffer_bytes);
+  const size_t whole_bytes = sizeof(Header) + buffer_bytes;
+  const bool has_registered = !free.empty() && InArena(free.back());
+  if ((!has_registered && MakeRoomInArena(whole_bytes)) || free.empty()) {
+    void* const memory = NewMemory(whole_bytes);
     if (memory == nullptr) return {};
     free.push_back(new (memory) Header{this, size_class});
+  } else if (!has_registered) {
+    --free_outside_[size_class];
   }
   Header* const header = free.back();
   free.pop_back();
   ++outstanding_;
+  if (InArena(header)) ++outstanding_in_arena_;
   return {header->buffer(), buffer_bytes};
 }
 
@@ -72,7 +86,13 @@ void PayloadPool::Free(char* buffer) {
   HAWSER_CHECK(header->pool == this);
   MutexLock lock(&mu_);
   --outstanding_;
-  free_[header->size_class].push_back(header);
+  std::vector<Header*>& free = free_[header->size_class];
+  free.push_back(header);
+  if (InArena(header)) {
+    --outstanding_in_arena_;
+  } else {
+    std::swap(free[free_outside_[header->size_class]++], free.back());
+  }
 }
 
 Hold PayloadPool::HoldFor(char* buffer) {

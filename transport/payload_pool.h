@@ -49,6 +49,9 @@ class PayloadPool {
   struct Header;
   static constexpr int kClasses = 9;  // 4 KiB << 0 .. 4 KiB << 8
 
+  // Returns true if the arena has room for a new buffer. If free buffers of other sizes fill the
+  // arena, gives them up.
+  bool MakeRoomInArena(size_t bytes) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   // Returns memory for a new buffer, or nullptr if there is none.
   void* NewMemory(size_t bytes) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   bool InArena(const void* memory) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
@@ -58,6 +61,9 @@ class PayloadPool {
   size_t outstanding_ ABSL_GUARDED_BY(mu_) = 0;
   absl::Span<char> arena_ ABSL_GUARDED_BY(mu_);
   size_t arena_used_ ABSL_GUARDED_BY(mu_) = 0;
+  size_t outstanding_in_arena_ ABSL_GUARDED_BY(mu_) = 0;
+  // So many buffers at the start of each list are outside of the arena, and are used last.
+  size_t free_outside_[kClasses] ABSL_GUARDED_BY(mu_) = {};
 };
 
 // Memory of the application that RDMA links can send without copying it while this object exists.

@@ -5,6 +5,7 @@
 #include <atomic>
 #include <cstdlib>
 #include <cstring>
+#include <set>
 #include <thread>
 #include <vector>
 
@@ -145,6 +146,22 @@ TEST(PayloadPoolDeathTest, BufferOfAnotherPoolAborts) {
   EXPECT_DEATH(mine.Free(buffer), "pool == this");
   EXPECT_DEATH(mine.HoldFor(buffer), "pool == this");
   other.Free(buffer);
+}
+
+TEST(PayloadPoolTest, ArenaIsUsedAgainAfterABurstOfAnySize) {
+  PayloadPool pool;
+  const absl::Span<char> arena = pool.MakeArena(100000);
+  for (const size_t burst_bytes : {4096, 16384, 65536, 1 << 20, 4096}) {
+    for (const size_t bytes : {4096, 65536}) {
+      std::vector<char*> burst(40);
+      for (char*& buffer : burst) buffer = pool.Allocate(burst_bytes).data();
+      EXPECT_EQ(std::set<char*>(burst.begin(), burst.end()).size(), burst.size());
+      for (char* const buffer : burst) pool.Free(buffer);
+      char* const next = pool.Allocate(bytes).data();
+      EXPECT_TRUE(next > arena.begin() && next < arena.end()) << burst_bytes << " " << bytes;
+      pool.Free(next);
+    }
+  }
 }
 
 }  // namespace
