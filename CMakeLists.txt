@@ -43,6 +43,7 @@ set(link_sources ${hawser_sources})
 list(FILTER link_sources INCLUDE REGEX "^transport/link/|\\.pb\\.cc$")
 hawser_join(core ${hawser_sources})
 hawser_join(links ${link_sources})
+hawser_join(avx2 transport/transfers/xxh3_avx2.cc)
 if(NOT HAWSER_RDMA)
   # Contains a header that takes the place of the one that needs rdma-core.
   target_include_directories(hawser BEFORE PRIVATE tools/packaging/cmake/without_rdma)

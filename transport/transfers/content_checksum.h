@@ -11,6 +11,7 @@
 #include <memory>
 
 #include "absl/strings/string_view.h"
+#include "transport/transfers/xxh3_avx2.h"
 
 namespace hawser {
 
@@ -20,6 +21,7 @@ class ContentChecksum {
   ContentChecksum() : state_(XXH3_createState()) { XXH3_64bits_reset(state_.get()); }
 
   void Add(absl::string_view bytes) {
+    if (UpdateXxh3WithAvx2(state_.get(), bytes.data(), bytes.size())) return;
     XXH3_64bits_update(state_.get(), bytes.data(), bytes.size());
   }
   uint64_t value() const { return XXH3_64bits_digest(state_.get()); }
