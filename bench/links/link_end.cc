@@ -178,7 +178,8 @@ void LinkEnd::Pump() {
 
 void LinkEnd::Turn() {
   Pump();
-  if (const int64_t now_ns = NowNs(); now_ns < link_poller_->SpinUntilNs()) {
+  if (const int64_t now_ns = NowNs();
+      now_ns < link_poller_->SpinUntilNs(/*has_spare_core=*/false)) {
     link_poller_->PollMemory(now_ns);
   } else {
     link_poller_->Poll(case_.waiting == Waiting::kSpin ? kAtOnce : kNever);

@@ -146,6 +146,10 @@ class Link {
   virtual void SendGathered(FrameBuffer frame, size_t bytes,
                             absl::Span<const GatherSegment> segments, Hold done) {}
 
+  // Returns true if the link has a ring of slots, and stays writable until the last of so many
+  // further frames.
+  virtual bool HasSlotsFor(size_t frames) const { return false; }
+
   // Starts to send the queued frames.
   virtual void Flush() = 0;
 
@@ -238,6 +242,8 @@ class LinkAcceptor {
 
   // Called before the first event of each Poll, to update the time.
   virtual void BeforeEvents() = 0;
+  // Returns the time of BeforeEvents, or a later one if the handlers of events are slow.
+  virtual int64_t events_ns() const { return 0; }
 
   // Called around each wait that can sleep. The waiter uses no link or provider in between. If
   // BeforeSleep returns false, the wait does not sleep, and AfterSleep is not called.
@@ -285,11 +291,9 @@ class LinkProvider {
   // descriptor may become readable, such as a failed write.
   virtual bool NeedsPoll() const { return HasWork(); }
 
-  // Returns true if there are links whose events are announced only after PrepareSleep.
-  virtual bool HasPolledLinks() const { return false; }
-
   // Returns until when the event loop should poll for the next event instead of sleeping.
-  virtual int64_t SpinUntilNs() const { return 0; }
+  // `has_spare_core` is false while other threads need all the time of the loop's core.
+  virtual int64_t SpinUntilNs(bool has_spare_core) const { return 0; }
 
   // Requests notifications through file descriptors. Returns the number of events that it has
   // handled. The caller must not sleep unless this is 0.
@@ -319,7 +323,8 @@ class LinkWaiter {
   virtual int PollMemory(int64_t now_ns) { return Poll(/*deadline_ns=*/0); }
 
   // Returns until when polling is likely to be faster than sleeping.
-  virtual int64_t SpinUntilNs() const { return 0; }
+  // `has_spare_core` is false while other threads need all the time of the loop's core.
+  virtual int64_t SpinUntilNs(bool has_spare_core) const { return 0; }
 
   // Ends the wait of the current call of Poll, or of the next one. Any thread.
   virtual void Wake() = 0;

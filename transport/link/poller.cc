@@ -161,8 +161,10 @@ int LinkPoller::PrepareSleep() {
 }
 
 ABSL_ATTRIBUTE_HOT bool LinkPoller::HasWork() const {
-  return std::any_of(providers_.begin(), providers_.end(),
-                     [](const LinkProvider* provider) { return provider->HasWork(); });
+  for (const LinkProvider* provider : providers_) {
+    if (provider->HasWork()) return true;
+  }
+  return false;
 }
 
 bool LinkPoller::AnyNeedsPoll() const {
@@ -170,15 +172,10 @@ bool LinkPoller::AnyNeedsPoll() const {
                      [](const LinkProvider* provider) { return provider->NeedsPoll(); });
 }
 
-bool LinkPoller::HasPolledLinks() const {
-  return std::any_of(providers_.begin(), providers_.end(),
-                     [](const LinkProvider* provider) { return provider->HasPolledLinks(); });
-}
-
-ABSL_ATTRIBUTE_HOT int64_t LinkPoller::SpinUntilNs() const {
+ABSL_ATTRIBUTE_HOT int64_t LinkPoller::SpinUntilNs(bool has_spare_core) const {
   int64_t until_ns = 0;
   for (const LinkProvider* provider : providers_) {
-    until_ns = std::max(until_ns, provider->SpinUntilNs());
+    until_ns = std::max(until_ns, provider->SpinUntilNs(has_spare_core));
   }
   return until_ns;
 }
@@ -205,7 +202,8 @@ ABSL_ATTRIBUTE_HOT int LinkPoller::WaitAndDispatch(int64_t deadline_ns) {
 
 ABSL_ATTRIBUTE_HOT int LinkPoller::Poll(int64_t deadline_ns) {
   waited_ = false;
-  if (std::exchange(calm_, false) && deadline_ns > 0 && !HasWork() && !HasPolledLinks()) {
+  if (std::exchange(calm_, false) && deadline_ns > 0 && !HasWork()) {
+    if (const int handled = PrepareSleep(); handled > 0) return handled;
     const int handled = WaitAndDispatch(std::min(deadline_ns, NextDeadlineNs()));
     calm_ = !poller_->interrupted();
     if (handled > 0 || poller_->interrupted()) return handled;

@@ -150,7 +150,7 @@ class LinkPoller final : public LinkWaiter {
   void Start(LinkAcceptor* acceptor) override;
   int Poll(int64_t deadline_ns) override;
   int PollMemory(int64_t now_ns) override;
-  int64_t SpinUntilNs() const override;
+  int64_t SpinUntilNs(bool has_spare_core) const override;
   void Wake() override { poller_->Wake(); }
   void WakeAgain() override { poller_->WakeAgain(); }
   bool AnyNeedsPoll() const override;
@@ -165,7 +165,6 @@ class LinkPoller final : public LinkWaiter {
   int PollProviders(int64_t now_ns);
   int PrepareSleep();
   bool HasWork() const;
-  bool HasPolledLinks() const;
   int64_t NextDeadlineNs() const;
   // Waits for ready descriptors and handles their events. Returns the number of events.
   int WaitAndDispatch(int64_t deadline_ns);
@@ -174,8 +173,8 @@ class LinkPoller final : public LinkWaiter {
   const std::vector<LinkProvider*> providers_;
   LinkAcceptor* acceptor_ = nullptr;
   int64_t last_wait_ns_ = 0;
-  // True if the last wait was ended only by ready descriptors. A provider without work or polled
-  // links need not be asked for other events then: a timer or a wake-up would have announced them.
+  // True if the last wait was ended only by ready descriptors. A provider without work need not be
+  // asked for other events then: a timer, a wake-up or PrepareSleep announces them.
   bool calm_ = false;
   bool waited_ = false;  // True if the last Poll has checked the descriptors.
 };

@@ -283,7 +283,6 @@ void Core::Cancel(CallId call) {
 
 ABSL_ATTRIBUTE_HOT void Core::FinishTurn(bool has_read) {
   if (turn_.timers_due()) RunTimers(has_read);
-  turn_.RunWorkAtEnd();
   if (shared_.compressor != nullptr && shared_.compressor->TakeReady()) {
     for (const auto& [node, peer] : shared_.peers) peer->MarkBusy();
   }
@@ -293,7 +292,7 @@ ABSL_ATTRIBUTE_HOT void Core::FinishTurn(bool has_read) {
   ReleaseAndSend();
   // The functions of Holds can send messages with Holds without end. The next turn continues.
   if (has_due_holds()) ReleaseAndSend();
-  removed_.clear();
+  if (ABSL_PREDICT_FALSE(!removed_.empty())) removed_.clear();
   shared_.messages->ShareReleased();
 }
 
@@ -326,6 +325,7 @@ void Core::RunTimers(bool has_read) {
   log_sweep_.Tick();
   TrimMemory();
   watchdog_is_stale_ = shared_.set_watchdog != nullptr;
+  turn_.RunWorkAtEnd();  // Turn::AtEnd makes the timers due.
 }
 
 void Core::PostponeWatchdog() {

@@ -157,7 +157,7 @@ bool Loop::WriteDuringSleep(AdmissionControl* admission, Lane lane, GroupId grou
   }
   // If polling for the response pays, the loop wakes up while the message is on its way. This comes
   // first, because a signal that Return lets through can pause this thread.
-  if (written && (links_->AnyNeedsPoll() || links_->SpinUntilNs() > core_->turn()->now_ns())) {
+  if (written && (links_->AnyNeedsPoll() || spinner_.LinksExpectEvent())) {
     links_->Wake();
   }
   loan_.Return();

@@ -128,6 +128,7 @@ class Loop final : public LoopThread, public LinkAcceptor {
     Awake();
     core_->turn()->set_now(clock_->NowNs());
   }
+  int64_t events_ns() const override { return core_->turn()->now_ns(); }
   bool BeforeSleep() override {
     // An event that has led to nothing, such as a late notification, has withdrawn the
     // announcement.

@@ -6,10 +6,12 @@
 #include <algorithm>
 #include <cstdint>
 #include <optional>
+#include <thread>
 
 #include "base/clock.h"
 #include "transport/link/link.h"
 #include "transport/node/core.h"
+#include "transport/node/yield_policy.h"
 #include "transport/options.h"
 #include "transport/stream/loop_thread.h"
 
@@ -17,7 +19,7 @@ namespace hawser {
 
 // Watches the links and the inbox for Options::spin_us, and for as long as the links expect an
 // event. The loop does not announce a sleep meanwhile, so other threads need no system call for
-// their messages.
+// their messages. It yields its core to them as YieldPolicy decides.
 //
 // Each Loop has one instance. Loop thread only.
 class Spinner {
@@ -38,6 +40,8 @@ class Spinner {
 
   // Returns true if the loop should poll at the time of the turn.
   bool IsActive() const { return core_->turn()->now_ns() < UntilNs(); }
+  // Like IsActive, but ignores Options::spin_us.
+  bool LinksExpectEvent() const { return core_->turn()->now_ns() < LinksUntilNs(); }
 
   // Polls until there is work, Wake is called, or `deadline_ns` has passed, and returns the number
   // of events. Returns nothing if the time for polling ends first.
@@ -47,9 +51,14 @@ class Spinner {
     const bool polls_sockets = now_ns < until_ns && core_->HasPeerOnGrpc();
     for (; now_ns < until_ns; now_ns = clock_->NowNs()) {
       const int events = polls_sockets ? links_->Poll(kNoWait) : links_->PollMemory(now_ns);
-      if (events > 0 || inbox_->InboxWaits() || now_ns >= deadline_ns) return events;
+      if (events > 0 || inbox_->InboxWaits()) {
+        yields_.OnWork(now_ns);
+        return events;
+      }
       // Wake must end only one turn, so its event is taken.
-      if (links_->woken()) return links_->Poll(kNoWait);
+      if (now_ns < deadline_ns && links_->woken()) return links_->Poll(kNoWait);
+      if (yields_.ShouldYield(now_ns)) Yield();
+      if (now_ns >= deadline_ns) return 0;
     }
     return std::nullopt;
   }
@@ -57,7 +66,15 @@ class Spinner {
  private:
   static constexpr int64_t kNoWait = 0;
 
-  int64_t UntilNs() const { return std::max(until_ns_, links_->SpinUntilNs()); }
+  int64_t LinksUntilNs() const {
+    return links_->SpinUntilNs(yields_.HasSpareCore(core_->turn()->now_ns()));
+  }
+  int64_t UntilNs() const { return std::max(until_ns_, LinksUntilNs()); }
+  void Yield() {
+    const int64_t begin_ns = clock_->NowNs();
+    std::this_thread::yield();
+    yields_.OnYield(begin_ns, clock_->NowNs());
+  }
 
   const int64_t spin_ns_;
   Core* const core_;
@@ -65,6 +82,7 @@ class Spinner {
   const LoopThread* const inbox_;
   const Clock* const clock_;
   int64_t until_ns_ = 0;  // When Options::spin_us ends.
+  YieldPolicy yields_;
 };
 
 }  // namespace hawser

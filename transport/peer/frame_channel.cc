@@ -222,6 +222,7 @@ CloseReason FrameChannel::Decode(absl::string_view frame, bool has_trailer, Fram
 
 ABSL_ATTRIBUTE_HOT CloseReason FrameChannel::AcceptCredit(const FrameHeader& header,
                                                           size_t frame_bytes) {
+  has_arrival_ = true;
   if (!receive_credit_.OnReceived(frame_bytes)) return CloseReason::kCreditOverrun;
   if (!send_credit_.OnGrant(header.credit)) return CloseReason::kBadAck;
   // The credit of a control frame is returned before the frame is handled, so that a PONG can

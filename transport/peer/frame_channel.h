@@ -137,6 +137,9 @@ class FrameChannel {
     if (std::exchange(unflushed_, false) && link_ != nullptr) link_->Flush();
   }
 
+  // Returns true if a frame has arrived since the last call, or waits for Flush.
+  bool TakeActivity() { return std::exchange(has_arrival_, false) || unflushed_; }
+
   // Sends frames of resend_log() again.
   void Resend(const ResendLog::Tail& tail);
 
@@ -187,6 +190,7 @@ class FrameChannel {
   uint64_t retransmitted_ = 0;  // The segments that TCP had repeated at the last update.
   int64_t lossy_until_ns_ = 0;
   size_t unsent_bytes_max_ = 0;  // What UpdateWriteLimits has passed to the link.
+  bool has_arrival_ = false;     // True if a frame has arrived since TakeActivity.
   bool unflushed_ = false;
   bool checksums_ = false;
   bool accepts_history_ = false;

@@ -106,7 +106,7 @@ class Outbox {
   // Frees memory if most of it was not needed since the last call.
   void Trim() { queue_.Trim(); }
 
-  bool empty() const { return queue_.empty(); }
+  bool empty() const { return ledger_.queued.messages == 0; }
   Tally queued(Lane lane) const { return queue_.tally(lane); }
   const Ledger& ledger() const { return ledger_; }
   // REQUIRES: neither `ledger` nor the Outbox has messages that are queued or in flight.

@@ -53,6 +53,13 @@ size_t SendStream::Fragments::Segments(size_t bytes, size_t* codec_bytes,
   return count;
 }
 
+size_t SendStream::Fragments::BytesOfSegments(size_t count) const {
+  const size_t end = std::min(std::max<size_t>(segment_, 1) + count, segments.segments().size());
+  size_t bytes = Rest().size();
+  for (size_t i = segment_ + 1; i < end; ++i) bytes += segments.segments()[i].bytes.size();
+  return bytes;
+}
+
 SendStream::SendStream(const CodecLimits& limits, TransitionCounts* transitions)
     : transitions_(transitions),
       writers_{FrameWriter(limits), FrameWriter(limits), FrameWriter(limits)} {}

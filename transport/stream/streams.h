@@ -80,6 +80,8 @@ class SendStream {
     // this.
     size_t Segments(size_t bytes, size_t* codec_bytes,
                     absl::Span<absl::string_view> payload_segments) const;
+    // Returns the bytes that are left of the head and of the next `count` segments behind it.
+    size_t BytesOfSegments(size_t count) const;
     void End() {
       left = segment_ = at_ = next = 0;
       // A single segment is a copy of the whole message.

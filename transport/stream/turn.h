@@ -118,7 +118,7 @@ class Turn {
     WakeAt(now_ns_);
   }
   // Runs what was passed to AtEnd, including what is passed to it in the meantime.
-  ABSL_ATTRIBUTE_HOT void RunWorkAtEnd() {
+  void RunWorkAtEnd() {
     while (!at_end_.empty()) {
       for (auto& work : std::exchange(at_end_, {})) std::move(work)();
     }

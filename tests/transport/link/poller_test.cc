@@ -169,13 +169,11 @@ struct TimerProvider : LinkProvider {
   Link* Dial(const std::string& /*address*/, LinkEvents* /*events*/) override { return nullptr; }
   void Shutdown() override {}
   int64_t NextDeadlineNs() const override { return deadline_ns; }
-  bool HasPolledLinks() const override { return has_polled_links; }
   int PollOnce(int64_t /*now_ns*/) override {
     ++polls;
     return events;
   }
 
-  bool has_polled_links = false;
   int events = 0;  // Of each poll.
   int polls = 0;
   std::string address;
@@ -265,8 +263,7 @@ TEST_F(PollerTest, AcceptorIsCalledBeforeEventOfDescriptor) {
   EXPECT_EQ(links.Poll(kNever), 1);
 }
 
-// Polled links can have events that neither a timer nor a wake-up announces.
-TEST_F(PollerTest, BusyDescriptorSparesPollsOfProvidersUnlessOneHasPolledLinks) {
+TEST_F(PollerTest, BusyDescriptorSparesPollsOfProviders) {
   Watched watched(poller_.get());
   watched.Write();
   TimerProvider first;
@@ -274,9 +271,6 @@ TEST_F(PollerTest, BusyDescriptorSparesPollsOfProvidersUnlessOneHasPolledLinks) 
   LinkPoller links(poller_.get(), {&first, &second});
   for (int i = 0; i < 5; ++i) EXPECT_EQ(links.Poll(kNever), 1);
   EXPECT_EQ(second.polls, 1);
-  second.has_polled_links = true;
-  for (int i = 0; i < 5; ++i) EXPECT_EQ(links.Poll(kNever), 1);
-  EXPECT_EQ(second.polls, 6);
 }
 
 TEST_F(PollerTest, PollMemoryChecksDescriptorsEvery200Microseconds) {

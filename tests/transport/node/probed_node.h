@@ -92,7 +92,7 @@ class ProbedLinks final : public LinkProvider, public LinkWaiter {
     if (on_poll) on_poll(deadline_ns);
     return provider.Poll(deadline_ns);
   }
-  int64_t SpinUntilNs() const override { return spin_until_ns; }
+  int64_t SpinUntilNs(bool has_spare_core) const override { return spin_until_ns; }
   void Wake() override { ++wakes; }
   bool woken() const override { return wakes > 0; }
   int WaitFd() override { return 0; }

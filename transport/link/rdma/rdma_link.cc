@@ -89,15 +89,17 @@ void RdmaLink::Up() {
 void RdmaLink::Close() {
   events_ = nullptr;
   closed_ = true;
+  provider_->OnEnding();
   // If no completion was requested for the last frames, there is no event to wait for.
   const bool waits = !backlog_.empty() || (send_tail_ != send_head_ && signalled_ == send_posted_);
   if (!up_ || failed_ || !waits) over_ = true;
 }
 
-void RdmaLink::Fail(std::string text) {
-  if (failed_) return;
-  failed_ = true;
-  failure_ = std::move(text);
+void RdmaLink::Fail(absl::string_view text, int error) {
+  if (std::exchange(failed_, true)) return;
+  failure_ = std::string(text);
+  if (error != 0) absl::StrAppend(&failure_, ": ", std::strerror(std::abs(error)));
+  provider_->OnEnding();
 }
 
 void RdmaLink::Down(absl::string_view text, bool unauthenticated) {
@@ -105,13 +107,13 @@ void RdmaLink::Down(absl::string_view text, bool unauthenticated) {
   // Frames that arrived before the failure are still in the completion queue.
   while (up_ && !over_ && !failed_ && Poll() > 0) {
   }
-  Fail(std::string(text));
+  Fail(text);
   TellDown();
 }
 
 void RdmaLink::TellDown() {
   up_ = false;
-  over_ = true;
+  if (!std::exchange(over_, true)) provider_->OnEnding();
   if (LinkEvents* events = std::exchange(events_, nullptr)) {
     provider_->BeforeEvents();
     if (unauthenticated_) return events->OnLinkUnauthenticated(failure_);
@@ -135,7 +137,7 @@ FrameBuffer RdmaLink::Allocate(size_t bytes) {
   return {backlog_buffers_.back().get(), bytes};
 }
 
-bool RdmaLink::CloseSlot(const char* frame, bool sends) {
+inline bool RdmaLink::CloseSlot(const char* frame, bool sends) {
   for (uint32_t i = 0; i < open_slots_; ++i) {
     if (SendSlot(send_head_ + i) != frame) continue;
     const uint32_t to = sends ? 0 : open_slots_ - 1;
@@ -166,12 +168,16 @@ void RdmaLink::Send(FrameBuffer frame, size_t bytes) {
   if (backlog_.empty() && CloseSlot(frame.data, /*sends=*/true)) {
     Enqueue(bytes);
   } else {
-    backlog_.emplace_back(frame.data, bytes);
-    Discard(frame);
-    ++counters_.backlogged;
-    if (backlog_.size() > kBacklogMax) Fail("too many frames are waiting for a send slot");
+    AddToBacklog(frame, bytes);
   }
   blocked_ = blocked_ || !writable();
+}
+
+void RdmaLink::AddToBacklog(FrameBuffer frame, size_t bytes) {
+  backlog_.emplace_back(frame.data, bytes);
+  Discard(frame);
+  ++counters_.backlogged;
+  if (backlog_.size() > kBacklogMax) Fail("too many frames are waiting for a send slot");
 }
 
 void RdmaLink::SendGathered(FrameBuffer frame, size_t bytes,
@@ -229,7 +235,7 @@ void RdmaLink::PostChain(uint32_t count) {
   last.send_flags |= IBV_SEND_SOLICITED;
   ibv_send_wr* bad;
   if (const int error = PostSend(endpoint_.qp(), send_requests_.data(), &bad); error != 0) {
-    return Fail(absl::StrCat("cannot post a send: ", std::strerror(std::abs(error))));
+    return Fail("cannot post a send", error);
   }
   send_posted_ += count;
   ++counters_.send_doorbells;
@@ -267,42 +273,41 @@ void RdmaLink::PrepareSend(uint64_t number, uint32_t place) {
   }
 }
 
-int RdmaLink::Poll() {
-  if (failed_) {
-    const bool notified = events_ == nullptr;
-    TellDown();
-    return notified ? 0 : 1;
-  }
-  const int total = HandleCompletions();
-  if (blocked_ && writable()) {
+inline bool RdmaLink::FetchCompletions() {
+  if (next_completion_ < fetched_) return true;
+  next_completion_ = 0;
+  fetched_ = PollCq(endpoint_.queue(), kBatch, completions_.data());
+  if (fetched_ < 0) Fail("cannot poll the completion queue");
+  return fetched_ > 0;
+}
+
+int RdmaLink::Poll(bool is_announced) {
+  const int total = !failed_ && FetchCompletions() ? HandleCompletions(is_announced) : 0;
+  if (blocked_ && writable() && !failed_) {
     blocked_ = false;
     if (events_ != nullptr) events_->OnLinkWritable();
   }
-  if (closed_ && send_tail_ == send_head_ && backlog_.empty()) over_ = true;
-  if (failed_) TellDown();
-  return total;
+  const bool has_ended = failed_ || (closed_ && send_tail_ == send_head_ && backlog_.empty());
+  if (!has_ended) return total;
+  const bool has_user = events_ != nullptr;
+  TellDown();
+  return has_user ? total + 1 : total;
 }
 
-int RdmaLink::HandleCompletions() {
+ABSL_ATTRIBUTE_NOINLINE int RdmaLink::HandleCompletions(bool is_announced) {
+  if (!is_announced) provider_->BeforeEvents();
+  const int64_t now_ns = provider_->events_ns();
+  provider_->OnCompletions(now_ns);
+  // A slow handler must not keep the loop from the sockets, whose peers wait for a PONG.
+  const int64_t end_ns = now_ns + kPollNs;
   int total = 0;
-  int64_t end_ns = kNever;
   do {
-    if (next_completion_ == fetched_) {
-      const int count = PollCq(endpoint_.queue(), kBatch, completions_.data());
-      if (count < 0) Fail("cannot poll the completion queue");
-      if (count <= 0) break;
-      next_completion_ = 0;
-      fetched_ = count;
-    }
-    if (total == 0) provider_->BeforeEvents();
-    // A slow handler must not keep the loop from the sockets, whose peers wait for a PONG.
-    if (total == 0 && fetched_ > 1) end_ns = verbs_->NowNs() + kPollNs;
     while (next_completion_ < fetched_) {
+      if (total > 0 && !failed_ && provider_->events_ns() >= end_ns) return total;
       OnCompletion(completions_[next_completion_++]);
       ++total;
-      if (end_ns != kNever && !failed_ && verbs_->NowNs() >= end_ns) return total;
     }
-  } while (fetched_ == kBatch && total < kPollMax && !failed_);
+  } while (fetched_ == kBatch && total < kPollMax && !failed_ && FetchCompletions());
   return total;
 }
 
@@ -335,7 +340,7 @@ void RdmaLink::OnSendCompleted(uint64_t up_to) {
 
 void RdmaLink::OnReceived(ReceiveSlot* slot, uint32_t bytes) {
   ++counters_.frames_received;
-  spin_.OnReceived([this] { return verbs_->NowNs(); });
+  spin_.OnReceived([this] { return provider_->events_ns(); });
   if (events_ == nullptr && !closed_) provider_->OnAccepted(this);
   if (events_ == nullptr) return Repost(slot);
   if (protection_ != nullptr && !Unprotect(slot, &bytes)) return Repost(slot);
@@ -381,14 +386,13 @@ void RdmaLink::DeliverCopy(absl::string_view frame) {
 
 void RdmaLink::Repost(ReceiveSlot* slot) {
   if (const int error = endpoint_.Repost(slot); error != 0) {
-    Fail(absl::StrCat("cannot post a receive: ", std::strerror(std::abs(error))));
+    Fail("cannot post a receive", error);
   }
 }
 
 void RdmaLink::Arm() {
-  // Completions of sends matter only if the user waits to write or the link is closing. Otherwise,
-  // only requests that the peer has marked as solicited wake the thread.
-  const bool all = blocked_ || closed_ || refuses_solicited_;
+  // Usually, only requests that the peer has marked as solicited wake the thread.
+  const bool all = awaits_sends() || closed_ || refuses_solicited_;
   if (armed_ && (armed_for_all_ || !all)) return;
   if (const int error = RequestNotify(endpoint_.queue(), /*solicited_only=*/!all); error != 0) {
     if (all || std::abs(error) != EOPNOTSUPP) {
@@ -410,14 +414,13 @@ int RdmaLink::OnReady(uint32_t /*events*/) {
   while (verbs_->GetCqEvent(endpoint_.channel(), &queue) == 0) {
     armed_ = false;
     ++counters_.wakes;
-    provider_->OnNotified();
     if (++unacknowledged_notifications_ == kAcknowledgeTogether) {
       verbs_->AckCqEvents(queue, std::exchange(unacknowledged_notifications_, 0));
     }
     if (!armed_twice_) break;
   }
   armed_twice_ = false;
-  return 0;
+  return up_ ? Poll(/*is_announced=*/true) : 0;
 }
 
 }  // namespace hawser

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/base/attributes.h"
 #include "transport/link/link.h"
 #include "transport/link/poller.h"
 #include "transport/link/rdma/crypto.h"
@@ -82,8 +83,10 @@ class RdmaLink : public Link, public DescriptorEvents {
   std::string Proof() const override { return own_proof_; }
   bool ProofHolds(absl::string_view proof) const override { return SameMac(proof, remote_proof_); }
   bool has_trailer() const override { return protection_ != nullptr; }
-  bool writable() const override {
-    return up_ && send_head_ + open_slots_ - send_tail_ + kSendSlotsReserved < options_.send_slots;
+  bool writable() const final { return HasSlotsFor(1); }
+  bool HasSlotsFor(size_t frames) const final {
+    const uint64_t used = send_head_ + open_slots_ - send_tail_;
+    return up_ && used + frames + kSendSlotsReserved <= options_.send_slots;
   }
   FrameBuffer Allocate(size_t bytes) override;
   void Send(FrameBuffer frame, size_t bytes) override;
@@ -102,7 +105,7 @@ class RdmaLink : public Link, public DescriptorEvents {
   void Flush() override;
   void Close() override;
 
-  // Reads the notification that the completion channel has reported.
+  // Reads the notification that the completion channel has reported, and polls.
   int OnReady(uint32_t events) override;
 
   // --- For the provider: connecting ---
@@ -136,8 +139,8 @@ class RdmaLink : public Link, public DescriptorEvents {
   // --- For the provider: running ---
 
   // Handles available completions, up to limits for their number and time. Returns the number of
-  // handled completions.
-  int Poll();
+  // handled completions. `is_announced` means that BeforeEvents was just called.
+  int Poll(bool is_announced = false);
   // Returns until when polling is likely to find the response to what was sent.
   int64_t spin_until_ns() const { return spin_.until_ns(); }
   // Requests a notification for the next completion that needs attention. There is none for
@@ -145,7 +148,7 @@ class RdmaLink : public Link, public DescriptorEvents {
   void Arm();
   // Returns true if the link waits for something that the last Arm has not requested.
   bool NeedsPoll() const {
-    return !released && (failed_ || closed_ || (blocked_ && !(armed_ && armed_for_all_)));
+    return !released && (failed_ || closed_ || (awaits_sends() && !(armed_ && armed_for_all_)));
   }
 
   // Called when the connection has failed or the peer has closed it. Delivers the frames that have
@@ -153,7 +156,7 @@ class RdmaLink : public Link, public DescriptorEvents {
   // identity.
   void Down(absl::string_view text, bool unauthenticated = false);
   // Marks the link as failed. The next Poll notifies the user.
-  void Fail(std::string text);
+  ABSL_ATTRIBUTE_COLD void Fail(absl::string_view text, int error = 0);
   bool failed() const { return failed_; }
   // Returns true if the link has ended and has no user, so that it may be destroyed.
   bool over() const { return over_; }
@@ -182,7 +185,10 @@ class RdmaLink : public Link, public DescriptorEvents {
     Hold done;
   };
 
-  void TellDown();
+  ABSL_ATTRIBUTE_COLD void TellDown();
+  ABSL_ATTRIBUTE_COLD void AddToBacklog(FrameBuffer frame, size_t bytes);
+  // Returns true if the user waits to write, or for the release of a Hold.
+  bool awaits_sends() const { return blocked_ || has_payloads(); }
   bool SendSlotFree() const { return send_head_ + open_slots_ - send_tail_ < options_.send_slots; }
   // Returns the slot of the frame `number`. The slots of the frames that are being built are those
   // of the next numbers.
@@ -196,8 +202,9 @@ class RdmaLink : public Link, public DescriptorEvents {
   // Releases the Holds of the frames before number `up_to`, which the NIC no longer reads.
   void ReleaseGathered(uint64_t up_to);
   void Repost(ReceiveSlot* slot);
-  // Implements Poll for a link that has not failed.
-  int HandleCompletions();
+  // Returns true if completions_ has one that was not handled.
+  bool FetchCompletions();
+  int HandleCompletions(bool is_announced);
   void OnCompletion(const ibv_wc& completion);
   void OnSendCompleted(uint64_t up_to);
   void OnReceived(ReceiveSlot* slot, uint32_t bytes);

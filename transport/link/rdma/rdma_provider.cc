@@ -38,7 +38,7 @@ RdmaProvider::RdmaProvider(const Options& options, Verbs* verbs, Poller* poller)
     : options_(options),
       verbs_(verbs),
       poller_(poller),
-      spin_ns_max_(int64_t{options.tuning.rdma_spin_us_max} * 1000),
+      spin_ns_max_(int64_t{std::min(options.tuning.rdma_spin_us_max, kBriefSpinUs)} * 1000),
       connector_(std::make_unique<RdmaConnector>(options, verbs)),
       device_calls_(
           std::make_unique<DeviceCalls>(verbs->StartThread(), [poller] { poller->Wake(); })),
@@ -67,19 +67,16 @@ int RdmaProvider::OnReady(uint32_t /*events*/) {
 
 int RdmaProvider::PollOnce(int64_t now_ns) {
   int handled = 0;
-  bool over = false;
-  notified_ = false;
+  bool over = std::exchange(sweep_due_, false);
   for (size_t i = 0; i < links_.size(); ++i) {
     RdmaLink* const link = links_[i].get();
     if (link->up() || link->failed()) handled += link->Poll();
-    over = over || (link->over() && !link->released) || (link->closing() && link->deadline_ns == 0);
   }
-  if (handled > 0) spin_.OnCompletions(now_ns);
   if (device_calls_->has_results()) {
     handled += device_calls_->TakeResults();
     over = true;
   }
-  if (over || now_ns >= next_deadline_ns_) Sweep(now_ns);
+  if (over || sweep_due_ || now_ns >= next_deadline_ns_) Sweep(now_ns);
   return handled;
 }
 
@@ -88,15 +85,14 @@ bool RdmaProvider::NeedsPoll() const {
                                   [](const auto& link) { return link->NeedsPoll(); });
 }
 
-int64_t RdmaProvider::SpinUntilNs() const {
-  int64_t until_ns = spin_.until_ns();
+int64_t RdmaProvider::SpinUntilNs(bool has_spare_core) const {
+  int64_t until_ns = std::max(spin_.until_ns(), has_spare_core ? load_spin_.until_ns() : 0);
   for (const auto& link : links_) until_ns = std::max(until_ns, link->spin_until_ns());
   return until_ns;
 }
 
 int RdmaProvider::PrepareSleep() {
   int handled = 0;
-  notified_ = false;
   for (size_t i = 0; i < links_.size(); ++i) {
     RdmaLink* const link = links_[i].get();
     if (!link->up()) continue;
@@ -105,7 +101,6 @@ int RdmaProvider::PrepareSleep() {
     handled += link->Poll();
     if (link->over()) handled = std::max(handled, 1);
   }
-  if (handled > 0) spin_.OnCompletions(verbs_->NowNs());
   return handled;
 }
 

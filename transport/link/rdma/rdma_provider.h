@@ -58,10 +58,9 @@ class RdmaProvider : public LinkProvider, public LinkTickets, private Descriptor
   Link* Dial(const std::string& address, LinkEvents* events) override { return nullptr; }
   void Shutdown() override;
   int PollOnce(int64_t now_ns) override;
-  bool HasWork() const override { return notified_ || device_calls_->has_results(); }
+  bool HasWork() const override { return sweep_due_ || device_calls_->has_results(); }
   bool NeedsPoll() const override;
-  bool HasPolledLinks() const override { return !links_.empty(); }
-  int64_t SpinUntilNs() const override;
+  int64_t SpinUntilNs(bool has_spare_core) const override;
   int PrepareSleep() override;
   int64_t NextDeadlineNs() const override { return next_deadline_ns_; }
   bool Lingers() const override;
@@ -84,8 +83,15 @@ class RdmaProvider : public LinkProvider, public LinkTickets, private Descriptor
 
   // Must be called before a link notifies its user of events.
   void BeforeEvents() { acceptor_->BeforeEvents(); }
-  // Must be called when a link has received a notification, so that it is polled.
-  void OnNotified() { notified_ = true; }
+  // Returns LinkAcceptor::events_ns.
+  int64_t events_ns() const { return acceptor_->events_ns(); }
+  // Must be called when a link has found completions.
+  void OnCompletions(int64_t now_ns) {
+    spin_.OnCompletions(now_ns);
+    load_spin_.OnCompletions(now_ns);
+  }
+  // Must be called when a link has failed, was closed, or is over.
+  void OnEnding() { sweep_due_ = true; }
   int64_t spin_ns_max() const { return spin_ns_max_; }
   RdmaCounters* mutable_counters() { return &counters_; }
   // Finds the user of a link that the peer has dialed. Does nothing if the link has one.
@@ -134,7 +140,7 @@ class RdmaProvider : public LinkProvider, public LinkTickets, private Descriptor
   HostMemory* const host_memory_;
   TicketBook book_;
   uint32_t next_request_ = 1;
-  bool notified_ = false;  // True if a link has received a notification.
+  bool sweep_due_ = false;  // True if OnEnding was called since the last PollOnce.
   bool shut_down_ = false;
 
   RdmaListeners::State listening_;
@@ -144,6 +150,7 @@ class RdmaProvider : public LinkProvider, public LinkTickets, private Descriptor
   int64_t next_update_ns_ = 0;
 
   TrafficSpin spin_{spin_ns_max_};
+  LoadSpin load_spin_{int64_t{options_.tuning.rdma_spin_us_max} * 1000};
   int64_t next_deadline_ns_ = 0;
 
   RdmaCounters counters_;

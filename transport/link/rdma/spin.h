@@ -1,12 +1,48 @@
 #ifndef HAWSER_TRANSPORT_LINK_RDMA_SPIN_H_
 #define HAWSER_TRANSPORT_LINK_RDMA_SPIN_H_
 
-// The two reasons for which the event loop polls completion queues instead of sleeping. Pure logic.
+// The reasons for which the event loop polls completion queues instead of sleeping. Pure logic.
 
 #include <algorithm>
 #include <cstdint>
 
 namespace hawser {
+
+// The highest limit of TrafficSpin and ResponseSpin. Polling for so long costs about as much CPU
+// time as a sleep and a wake-up do, so these two need no spare core.
+inline constexpr uint32_t kBriefSpinUs = 50;
+
+// Polls for a limit after each completion, while most of the time passes in waits of up to half of
+// that limit. Members that sleep are too slow for TrafficSpin, but reach this rate. Waits count
+// with their length, so that the few quick messages of an occasional write start no polling.
+//
+// Each RdmaProvider has one instance. Loop thread only.
+class LoadSpin {
+ public:
+  // Never polls if `limit_ns` is brief.
+  explicit LoadSpin(int64_t limit_ns) : limit_ns_(limit_ns > kBriefSpinUs * 1000 ? limit_ns : 0) {}
+
+  void OnCompletions(int64_t now_ns) {
+    const int64_t wait_ns = now_ns - last_ns_;
+    last_ns_ = now_ns;
+    balance_ns_ += 2 * wait_ns <= limit_ns_ ? wait_ns : -wait_ns;
+    balance_ns_ = std::clamp<int64_t>(balance_ns_, 0, kBalanceMax * limit_ns_);
+    until_ns_ = balance_ns_ > kBalanceToPoll * limit_ns_ ? now_ns + limit_ns_ : 0;
+  }
+
+  // Returns until when to poll.
+  int64_t until_ns() const { return until_ns_; }
+
+ private:
+  // Both are multiples of the limit.
+  static constexpr int64_t kBalanceToPoll = 2;
+  static constexpr int64_t kBalanceMax = 8;
+
+  const int64_t limit_ns_;
+  int64_t last_ns_ = 0;
+  int64_t balance_ns_ = 0;  // The time in short waits, less the time in long ones.
+  int64_t until_ns_ = 0;
+};
 
 // Polls for twice the average time between completions, if that is within a limit.
 //

@@ -116,8 +116,8 @@ TEST(RdmaEntryCostTest, EntryTakesFewRequestsAndCopies) {
   constexpr RdmaSecurity kAead = RdmaSecurity::kAead;
   const Row rows[] = {
       {64, kPlain, false, 1, 1, 0.5},        {64, kAead, false, 1, 1, 0.5},
-      {4096, kPlain, false, 1, 1, 1.1},      {4096, kPlain, true, 1, 1, 0.1},
-      {4096, kAead, false, 1, 1, 0.1},       {65536, kPlain, false, 9, 1, 1.1},
+      {4096, kPlain, false, 1, 1, 1.1},      {4096, kPlain, true, 1, 1, 1.1},
+      {4096, kAead, false, 1, 1, 1.1},       {65536, kPlain, false, 9, 1, 1.1},
       {65536, kPlain, true, 9, 1, 0.1},      {65536, kAead, false, 9, 1, 0.1},
       {1 << 20, kPlain, false, 129, 9, 1.1}, {1 << 20, kPlain, true, 129, 9, 0.1},
       {1 << 20, kAead, false, 129, 9, 0.1},

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <memory>
+#include <numeric>
 #include <string>
 #include <vector>
 
@@ -14,14 +15,19 @@
 namespace hawser {
 namespace {
 
-constexpr size_t kLarge = 6000;
+constexpr size_t kLarge = 9000;
 
 // Excludes the simulated NIC from the counted costs.
 void PauseCosts(bool inside) { CountCosts(!inside); }
 
 class RdmaGatherTest : public ::testing::Test {
  protected:
-  RdmaGatherTest() : nodes_(std::make_unique<RdmaNodes>()), memory_(100000, 'm') {
+  RdmaGatherTest() : memory_(100000, 'm') { UseSlotsOf(32768); }
+  // Replaces the nodes.
+  void UseSlotsOf(uint32_t bytes) {
+    nodes_ = std::make_unique<RdmaNodes>(/*wires=*/1, FakeFabricOptions(), RdmaSecurity::kUnset,
+                                         /*on_transmit=*/nullptr, bytes);
+    for (int i = 0; i < 10000 && !nodes_->OnRdma(); ++i) nodes_->Turns(100);
     nodes_->b.raft.on_message = [this](const MessageView& message) {
       seen_.clear();
       for (const EntryView& entry : message.entries) seen_.emplace_back(entry.data);
@@ -93,6 +99,7 @@ TEST_F(RdmaGatherTest, PayloadInRegisteredMemoryIsNotCopied) {
 }
 
 TEST_F(RdmaGatherTest, FragmentsOfLongPayloadAreNotCopied) {
+  UseSlotsOf(8192);
   const uint64_t requests = nodes_->a.nic->counters().send_requests;
   Send({In(100, 50000)}, holds_.Next());
   nodes_->a.Turn();
@@ -109,10 +116,10 @@ TEST_F(RdmaGatherTest, FragmentsOfLongPayloadAreNotCopied) {
 TEST_F(RdmaGatherTest, EntriesInSeveralRegionsAreNotCopied) {
   std::string other(kLarge, 'o');
   ASSERT_TRUE(nodes_->a.rdma->host_memory()->Add(absl::MakeSpan(other)).ok());
-  Send({In(0, 2000), absl::string_view(other).substr(0, 2500), In(90000, 1500)}, holds_.Next());
+  Send({In(0, 5000), absl::string_view(other).substr(0, 2500), In(90000, 1500)}, holds_.Next());
   Arrive();
   EXPECT_EQ(gathered(), 1u);
-  EXPECT_EQ(seen_, (std::vector<std::string>{std::string(2000, 'm'), std::string(2500, 'o'),
+  EXPECT_EQ(seen_, (std::vector<std::string>{std::string(5000, 'm'), std::string(2500, 'o'),
                                              std::string(1500, 'm')}));
   EXPECT_EQ(holds_.released(), 1);
 }
@@ -130,23 +137,24 @@ TEST_F(RdmaGatherTest, PayloadThatCannotBeGatheredIsCopied) {
     EXPECT_EQ(gathered(), 0u);
     holds_.Reset();
   };
-  expect_copied({In(0, 4000)}, holds_.Next());                         // Too small.
+  expect_copied({In(0, 8000)}, holds_.Next());                         // Too small.
   expect_copied({In(0, kLarge)}, Hold());                              // Copied by Send.
   expect_copied({elsewhere}, holds_.Next());                           // Not registered.
-  expect_copied({In(0, 3000), half}, holds_.Next());                   // Partly registered.
-  expect_copied({In(0, 1500), In(0, 1500), In(0, 1500), In(0, 1500)},  // Too many segments.
+  expect_copied({In(0, 6000), half}, holds_.Next());                   // Partly registered.
+  expect_copied({In(0, 2500), In(0, 2500), In(0, 2500), In(0, 2500)},  // Too many segments.
                 holds_.Next());
   nodes_->a.rdma->host_memory()->Remove(place_);
   expect_copied({In(0, kLarge)}, holds_.Next());  // No longer registered.
 }
 
 TEST_F(RdmaGatherTest, LargeAndSmallMessagesArriveInOrder) {
+  UseSlotsOf(8192);
   std::vector<size_t> sizes;
   nodes_->b.raft.on_message = [&](const MessageView& message) {
     sizes.push_back(message.entries[0].data.size());
   };
   std::vector<size_t> expected;
-  for (const size_t bytes : {10, 6000, 20, 30, 20000, 40, 7000, 8000, 50}) {
+  for (const size_t bytes : {10, 9000, 20, 30, 20000, 40, 7000, 8000, 50}) {
     Send({In(0, bytes)}, holds_.Next());
     expected.push_back(bytes);
   }
@@ -162,7 +170,7 @@ TEST_F(RdmaGatherTest, PayloadsThatWaitTogetherShareALargeSlot) {
   for (int i = 0; i < 10000 && !nodes_->OnRdma(); ++i) nodes_->Turns(100);
   ASSERT_TRUE(nodes_->a.rdma->host_memory()->Add(absl::MakeSpan(memory_)).ok());
   const uint64_t frames = nodes_->a.Status().frames_sent;
-  for (int i = 0; i < 20; ++i) Send({In(0, kLarge)}, holds_.Next());
+  for (int i = 0; i < 20; ++i) Send({In(0, 6000)}, holds_.Next());
   for (int i = 0; i < 20; ++i) nodes_->Turns();
   EXPECT_EQ(nodes_->b.raft.messages, 20u);
   EXPECT_EQ(nodes_->a.Status().frames_sent - frames, 2u);
@@ -278,6 +286,54 @@ TEST_F(RdmaGatherEndTest, UnregisteringMemoryInUseFailsLink) {
   for (int i = 0; i < 10000 && holds_.released() < 1; ++i) nodes_->Turns(100);
   EXPECT_EQ(holds_.released(), 1);
   EXPECT_EQ(nodes_->a.raft.outages, 1u);
+}
+
+TEST_F(RdmaGatherTest, LargeEntryWithoutHoldIsCopiedOnce) {
+  if (!CountsCosts()) GTEST_SKIP() << "sanitizers replace the functions that are counted";
+  nodes_->a.nic->inside = PauseCosts;
+  TakeCosts();
+  CountCosts(true);
+  Send({In(0, 50000)}, Hold());
+  nodes_->a.Turn();
+  CountCosts(false);
+  nodes_->a.nic->inside = nullptr;
+  EXPECT_LT(TakeCosts().copied_bytes, 51000u);
+  Arrive();
+  EXPECT_EQ(seen_, std::vector<std::string>{std::string(50000, 'm')});
+}
+
+TEST_F(RdmaGatherTest, EntriesWithoutHoldArriveInOrderAlthoughTheirMemoryChanges) {
+  UseSlotsOf(8192);
+  std::vector<std::string> sent;
+  std::vector<std::string> received;
+  nodes_->b.raft.on_message = [&received](const MessageView& message) {
+    received.emplace_back(message.entries[0].data);
+  };
+  // The sizes pass the ends of the first and the second slot, and some bursts exceed the ring.
+  for (size_t step = 0; step < 400; ++step) {
+    std::vector<size_t> sizes = {7900 + step, 10, 16100 + step};
+    if (step % 100 == 0) sizes.insert(sizes.end(), 8, memory_.size());
+    for (const size_t bytes : sizes) {
+      std::iota(&memory_[0], &memory_[bytes], static_cast<unsigned char>(sent.size()));
+      sent.emplace_back(In(0, bytes));
+      Send({In(0, bytes)}, Hold());
+    }
+    for (int i = 0; i < 100 && received.size() < sent.size(); ++i) nodes_->Turns(100);
+    nodes_->a.CheckInvariants();
+  }
+  EXPECT_TRUE(received == sent);
+  EXPECT_EQ(gathered(), 0u);
+}
+
+TEST_F(RdmaGatherTest, BatchIsCutSoThatLargeSlotsNeedNoCopy) {
+  UseSlotsOf(65536);
+  std::vector<absl::string_view> data;
+  for (size_t i = 0; i < 21; ++i) data.push_back(In(4100 * i, 4096));
+  std::iota(memory_.begin(), memory_.end(), static_cast<unsigned char>(0));
+  Send(data, holds_.Next());
+  for (int i = 0; i < 20; ++i) nodes_->Turns(1000);
+  EXPECT_EQ(gathered(), 21u / 3);
+  EXPECT_TRUE(seen_ == std::vector<std::string>(data.begin(), data.end()));
 }
 
 }  // namespace

@@ -75,6 +75,7 @@ struct RdmaHost : public LinkAcceptor {
     return &user;
   }
   void BeforeEvents() override { ++turns; }
+  int64_t events_ns() const override { return poller->NowNs(); }
 
   // Sends a frame and flushes.
   void Send(absl::string_view frame);

@@ -345,7 +345,8 @@ class RdmaSpinTest : public ::testing::TestWithParam<bool> {
     }
   }
   bool SpinsAfter(int64_t us) const {
-    return pair_.b.provider->SpinUntilNs() > pair_.fabric.now_ns() + us * kUs;
+    return pair_.b.provider->SpinUntilNs(/*has_spare_core=*/true) >
+           pair_.fabric.now_ns() + us * kUs;
   }
 
   RdmaPair pair_;
@@ -379,6 +380,31 @@ TEST_P(RdmaSpinTest, SpinningResumesSoonAfterLongPause) {
   EXPECT_FALSE(SpinsAfter(0));
   Receive(5, 10);
   EXPECT_TRUE(SpinsAfter(10));
+}
+
+TEST(RdmaLoadSpinTest, DefaultOptionsPollUnderLoadOnlyWithASpareCore) {
+  RdmaPair pair;
+  pair.b.options.tuning.rdma_spin_us_max = Tuning().rdma_spin_us_max;
+  pair.Open();
+  ASSERT_TRUE(pair.Connect());
+  for (int i = 0; i < 20; ++i) {
+    pair.a.Send(Data());
+    pair.fabric.RunFor(200 * kUs);
+    pair.b.provider->PollOnce(pair.fabric.now_ns());
+  }
+  EXPECT_GT(pair.b.provider->SpinUntilNs(/*has_spare_core=*/true), pair.fabric.now_ns());
+  EXPECT_EQ(pair.b.provider->SpinUntilNs(/*has_spare_core=*/false), 0);
+}
+
+TEST_F(RdmaPollingTest, SentPayloadWakesTheSenderForItsHold) {
+  pair_.a.provider->PrepareSleep();
+  SendGathered();
+  EXPECT_TRUE(pair_.a.provider->NeedsPoll());
+  pair_.a.provider->PrepareSleep();
+  pair_.fabric.RunFor(100 * kUs);
+  ASSERT_EQ(pair_.a.poller->Wait(0), 1);
+  pair_.a.poller->Dispatch();
+  EXPECT_EQ(holds_.released(), 1);
 }
 
 }  // namespace

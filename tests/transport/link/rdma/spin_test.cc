@@ -1,10 +1,12 @@
-// Tests when the event loop polls for a response. rdma_polling_test.cc tests TrafficSpin.
+// Tests when the event loop polls for a response, or under load. rdma_polling_test.cc tests
+// TrafficSpin.
 
 #include "transport/link/rdma/spin.h"
 
 #include <gtest/gtest.h>
 
 #include <cstdint>
+#include <vector>
 
 namespace hawser {
 namespace {
@@ -77,6 +79,48 @@ TEST_F(ResponseSpinTest, LimitOfZeroNeverPolls) {
   off.OnSent([this] { return Now(); });
   EXPECT_EQ(off.until_ns(), 0);
   EXPECT_EQ(clock_reads_, 0);
+}
+
+class LoadSpinTest : public ::testing::Test {
+ protected:
+  // Repeats the waits `rounds` times. Returns after how many completions the loop has polled.
+  int Polls(int rounds, const std::vector<int64_t>& waits_us) {
+    int polls = 0;
+    for (int round = 0; round < rounds; ++round) {
+      for (const int64_t wait_us : waits_us) {
+        now_ns_ += wait_us * 1000;
+        spin_.OnCompletions(now_ns_);
+        if (spin_.until_ns() > now_ns_) ++polls;
+      }
+    }
+    return polls;
+  }
+
+  int64_t now_ns_ = 0;
+  LoadSpin spin_{500000};
+};
+
+TEST_F(LoadSpinTest, RateOfSleepingMembersStartsPollingAfterAMillisecond) {
+  EXPECT_EQ(Polls(5, {200}), 0);
+  EXPECT_EQ(Polls(100, {200}), 100);
+  EXPECT_EQ(spin_.until_ns(), now_ns_ + 500000);
+}
+
+TEST_F(LoadSpinTest, BurstsOfOccasionalWritesStartNoPolling) {
+  EXPECT_EQ(Polls(100, {10000, 100, 20, 20, 20, 100, 20, 20, 20}), 0);
+  EXPECT_EQ(Polls(100, {1000, 100, 100, 100}), 0) << "a log that syncs";
+}
+
+TEST_F(LoadSpinTest, PollingSurvivesOneLongWaitButNotMany) {
+  Polls(100, {100});
+  EXPECT_EQ(Polls(1, {1000}), 1);
+  EXPECT_LT(Polls(1000, {300}), 10);
+}
+
+TEST_F(LoadSpinTest, BriefLimitTurnsItOff) {
+  LoadSpin brief(int64_t{kBriefSpinUs} * 1000);
+  for (int64_t now_ns = 0; now_ns < 10000000; now_ns += 10000) brief.OnCompletions(now_ns);
+  EXPECT_EQ(brief.until_ns(), 0);
 }
 
 }  // namespace
