@@ -5,6 +5,7 @@
 #include <ifaddrs.h>
 #include <net/if.h>
 #include <netinet/in.h>
+#include <sched.h>
 #include <sys/resource.h>
 #include <sys/utsname.h>
 #include <unistd.h>
@@ -19,6 +20,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
 
 namespace hawser::ctl {
 namespace {
@@ -102,6 +104,9 @@ std::vector<RdmaDevice> GatherDevices(const fs::path& root) {
     device.firmware = ReadLine(all / name / "fw_ver");
     device.type = AfterColon(ReadLine(all / name / "node_type"));
     device.is_software = !ReadLine(all / name / "parent").empty();
+    if (!absl::SimpleAtoi(ReadLine(all / name / "device/numa_node"), &device.numa_node)) {
+      device.numa_node = -1;
+    }
     for (const std::string& file : Names(verbs)) {
       if (ReadLine(verbs / file / "ibdev") != name) continue;
       const fs::path node = root / "dev/infiniband" / file;
@@ -221,6 +226,31 @@ int ReadSetting(const fs::path& root, const char* name) {
   return absl::SimpleAtoi(text, &value) ? value : 0;
 }
 
+// Returns the numbers of the names in `directory` that consist of `prefix` and a number.
+std::vector<int> NumberedNames(const fs::path& directory, absl::string_view prefix) {
+  std::vector<int> numbers;
+  for (absl::string_view name : Names(directory)) {
+    int number = 0;
+    if (absl::ConsumePrefix(&name, prefix) && absl::SimpleAtoi(name, &number)) {
+      numbers.push_back(number);
+    }
+  }
+  return numbers;
+}
+
+std::vector<int> GatherNumaNodes(const fs::path& root) {
+  cpu_set_t allowed;
+  if (sched_getaffinity(0, sizeof(allowed), &allowed) != 0) return {};
+  const auto is_allowed = [&allowed](int core) { return CPU_ISSET(core, &allowed); };
+  const fs::path all = root / "sys/devices/system/node";
+  std::vector<int> nodes;
+  for (const int node : NumberedNames(all, "node")) {
+    const std::vector<int> cores = NumberedNames(all / absl::StrCat("node", node), "cpu");
+    if (std::any_of(cores.begin(), cores.end(), is_allowed)) nodes.push_back(node);
+  }
+  return nodes;
+}
+
 }  // namespace
 
 HostFacts GatherFacts(const std::string& root) {
@@ -230,6 +260,7 @@ HostFacts GatherFacts(const std::string& root) {
   uname(&names);
   facts.kernel = names.release;
   facts.devices = GatherDevices(base);
+  facts.numa_nodes = GatherNumaNodes(base);
   facts.interfaces = GatherInterfaces();
   facts.modules = GatherModules(base, facts.kernel);
   const fs::path manager = base / "dev/infiniband/rdma_cm";

@@ -34,6 +34,7 @@ struct RdmaDevice {
   bool may_be_opened = false;
   bool is_software = false;  // True for soft-RoCE and soft-iWARP.
   std::vector<RdmaPort> ports;
+  int numa_node = -1;  // -1 if the kernel names none.
 };
 
 struct NetworkInterface {
@@ -72,6 +73,7 @@ struct HostFacts {
   uint64_t locked_bytes_max = 0;    // RLIMIT_MEMLOCK, or kUnlimited.
   bool ignores_lock_limit = false;  // True if the process has the host's CAP_IPC_LOCK.
   std::string kernel;
+  std::vector<int> numa_nodes;  // Those with a core on which this process may run.
 };
 
 // Gathers the facts. Tests can use `root` as the root directory of all files.

@@ -40,6 +40,7 @@ class Examination {
     Ports();
     SharedSubnets();
     TrafficClass();
+    NumaNodes();
     Libraries();
     LockedMemory();
     report_.rdma = std::none_of(report_.findings.begin(), report_.findings.end(),
@@ -56,6 +57,17 @@ class Examination {
   }
   void Bad(std::string text, std::string command) {
     report_.findings.push_back({Finding::Kind::kBad, std::move(text), std::move(command)});
+  }
+
+  void NumaNodes() {
+    const std::vector<int>& own = facts_.numa_nodes;
+    for (const RdmaDevice& device : facts_.devices) {
+      const int node = device.numa_node;
+      if (node < 0 || own.empty() || own == std::vector<int>{node}) continue;
+      Note(absl::StrCat(device.name, " is on NUMA node ", node, ", but this process runs on node ",
+                        absl::StrJoin(own, " or "), "; a card is slower from another node"),
+           absl::StrCat("numactl --cpunodebind=", node, " --preferred=", node, " PROGRAM"));
+    }
   }
 
   KernelModule::State StateOf(const std::string& name) const {

@@ -1,12 +1,14 @@
 #include "tools/hawserctl/doctor_facts.h"
 
 #include <gtest/gtest.h>
+#include <sched.h>
 #include <sys/utsname.h>
 
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
 #include <string>
+#include <vector>
 
 namespace hawser::ctl {
 namespace {
@@ -114,6 +116,19 @@ TEST_F(DoctorFactsTest, LoopbackInterfaceIsFound) {
   const bool loopback = std::any_of(facts.interfaces.begin(), facts.interfaces.end(),
                                     [](const NetworkInterface& i) { return i.loopback; });
   EXPECT_TRUE(loopback);
+}
+
+TEST_F(DoctorFactsTest, NumaNodesOfCardAndProcessAreRead) {
+  Write("sys/class/infiniband/mlx5_0/device/numa_node", "1\n");
+  Write("sys/class/infiniband/rxe0/parent", "eth0\n");
+  Write("sys/devices/system/node/node1/cpu100000", "");
+  Write("sys/devices/system/node/node1/cpulist", "100000\n");
+  Write("sys/devices/system/node/node2/cpu" + std::to_string(sched_getcpu()), "");
+  const HostFacts facts = GatherFacts(root_);
+  ASSERT_EQ(facts.devices.size(), 2u);
+  EXPECT_EQ(facts.devices[0].numa_node, 1);
+  EXPECT_EQ(facts.devices[1].numa_node, -1);
+  EXPECT_EQ(facts.numa_nodes, std::vector<int>{2});
 }
 
 }  // namespace

@@ -254,5 +254,22 @@ TEST(DoctorReportTest, JsonHasReasonFindingsAndDevices) {
   EXPECT_TRUE(device.at("mayBeOpened").bool_value());
 }
 
+TEST(DoctorReportTest, CardOnAnotherNumaNodeIsNamed) {
+  HostFacts facts = GoodHost();
+  const auto mentions = [&facts](const char* text) {
+    return ReportText(Diagnose(facts), GoodTest()).find(text) != std::string::npos;
+  };
+  facts.numa_nodes = {0};
+  EXPECT_FALSE(mentions("NUMA"));
+  facts.devices[0].numa_node = 0;
+  EXPECT_FALSE(mentions("NUMA"));
+  facts.devices[0].numa_node = 1;
+  EXPECT_TRUE(mentions("mlx5_0 is on NUMA node 1, but this process runs on node 0;"));
+  EXPECT_TRUE(mentions("numactl --cpunodebind=1 --preferred=1"));
+  facts.numa_nodes = {0, 1};
+  EXPECT_TRUE(mentions("runs on node 0 or 1;"));
+  EXPECT_TRUE(Diagnose(facts).rdma);
+}
+
 }  // namespace
 }  // namespace hawser::ctl
