@@ -56,7 +56,8 @@ LIBRARIES = {
     "libfabric": Library("libfabric", "libfabric", "libfabric", "FI_PROVIDER=verbs"),
     "ucx": Library("UCX", "ucx", "ucx"),
 }
-CASES = (Case("64 B", 64, 1, 300, 512), Case("64 B", 64, 64, 1024, 2048),
+CASES = (Case("64 B", 64, 1, 300, 512), Case("64 B", 64, 8, 512, 1024),
+         Case("64 B", 64, 64, 1024, 2048),
          Case("4 KiB", 4096, 1, 300, 256), Case("4 KiB", 4096, 64, 512, 1024),
          Case("1 MiB", 1 << 20, 1, 4, 8), Case("1 MiB", 1 << 20, 64, 16, 64))
 TABLES: dict[str, Callable[[Counts], str]] = {

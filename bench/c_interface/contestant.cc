@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "adapters/c/hawser.h"
 #include "bench/replication/group_map.h"
 #include "bench/replication/replica_follower.h"
@@ -55,7 +56,8 @@ class CNode {
     const std::string options = absl::StrCat(
         "node_id=", setup_.node(), "\nlisten_address=", HostPort(setup_.host(), 0),
         "\ncluster_id=bench\nallow_insecure_network=true\nlink_policy=grpc\nlog_records=true",
-        "\npeer_silent_ms=20000", setup_.workload().spin() ? "\nspin_us=1000000" : "");
+        "\npeer_silent_ms=20000", setup_.workload().spin() ? "\nspin_us=1000000" : "", "\n",
+        absl::StrJoin(setup_.workload().options(), "\n"));
     node_ = hawser_create(options.c_str(), error_.data(), error_.size());
     return node_ != nullptr ? absl::OkStatus() : absl::InternalError(error_.data());
   }

@@ -48,6 +48,7 @@ class HawserLeader : public LeaderSide, private RaftHandler {
       stopping_ = true;
     }
     node_.Stop();
+    registration_.reset();
   }
 
   absl::Status Connect(const std::vector<std::string>& followers) override {
@@ -59,7 +60,13 @@ class HawserLeader : public LeaderSide, private RaftHandler {
     }
     WaitUntil(&HawserLeader::Connected);
     node_.StopLogging();
-    return node_.WaitForLinks();
+    absl::Status status = node_.WaitForLinks();
+    if (!status.ok() || !workload_.registered_memory()) return status;
+    // With a link, a failure of the registration is an error instead of a line in the log.
+    auto registration = node_.transport().RegisterMemory(data_.memory());
+    if (!registration.ok()) return registration.status();
+    registration_ = *std::move(registration);
+    return absl::OkStatus();
   }
 
   uint64_t drops() const override {
@@ -163,7 +170,8 @@ class HawserLeader : public LeaderSide, private RaftHandler {
   }
 
   const Workload workload_;
-  const EntryData data_;
+  EntryData data_;
+  std::unique_ptr<MemoryRegistration> registration_;  // Of data_, or null.
   // True if short data is passed without a Hold, which would cost a call. tcp copies it too.
   const bool is_copied_;
   // The entries of append_, which is sent repeatedly with different indexes.

@@ -52,6 +52,10 @@ absl::StatusOr<int> HawserNode::Listen(RaftHandler* handler) {
     options.allow_insecure_network = true;
   }
   options.record_directory = setup_.record_directory();
+  for (const std::string& option : setup_.workload().options()) {
+    const auto [name, value] = SplitOption(option);
+    if (absl::Status set = options.Set(name, value); !set.ok()) return set;
+  }
   absl::StatusOr<std::unique_ptr<Transport>> transport = Transport::Create(options, handler);
   if (!transport.ok()) return transport.status();
   transport_ = *std::move(transport);

@@ -83,6 +83,11 @@ ABSL_FLAG(
 ABSL_FLAG(std::string, records, "",
           "file whose parts are the data of the entries, for example /var/lib/dpkg/status; "
           "default: the letter x");
+ABSL_FLAG(std::string, options, "",
+          "further options of Hawser's nodes, separated by spaces, for example "
+          "'rdma_slot_bytes=16384 rdma_receive_slots=1024'");
+ABSL_FLAG(bool, registered_memory, false,
+          "hawser_rdma sends the entries from registered memory, without a copy");
 ABSL_FLAG(int, entries_per_message, 1, "entries per append message");
 ABSL_FLAG(int, ack_every, 1, "a follower responds to every k-th message");
 ABSL_FLAG(int, groups, 1,
@@ -129,6 +134,8 @@ ReplicateFlags ReadFlags() {
   flags.placement = absl::GetFlag(FLAGS_placement);
   flags.storage = absl::GetFlag(FLAGS_storage);
   flags.records = ResolveUserPath(absl::GetFlag(FLAGS_records));
+  flags.options = absl::GetFlag(FLAGS_options);
+  flags.registered_memory = absl::GetFlag(FLAGS_registered_memory);
   flags.entries_per_message = absl::GetFlag(FLAGS_entries_per_message);
   flags.ack_every = absl::GetFlag(FLAGS_ack_every);
   flags.groups = absl::GetFlag(FLAGS_groups);

@@ -12,6 +12,7 @@
 #include "absl/strings/strip.h"
 #include "bench/replication/contestants.h"
 #include "bench/support/workload.h"
+#include "transport/options.h"
 
 namespace hawser::bench {
 namespace {
@@ -200,6 +201,17 @@ absl::Status CheckWorkload(const Workload& workload) {
   return absl::OkStatus();
 }
 
+absl::Status ParseNodeOptions(absl::string_view text, Workload* workload) {
+  for (const absl::string_view option : absl::StrSplit(text, ' ', absl::SkipEmpty())) {
+    const auto [name, value] = SplitOption(option);
+    if (const absl::Status status = Options().Set(name, value); !status.ok()) {
+      return absl::InvalidArgumentError(absl::StrCat("--options: ", status.message()));
+    }
+    workload->add_options(std::string(option));
+  }
+  return absl::OkStatus();
+}
+
 absl::Status ParseWorkloads(const ReplicateFlags& flags, const Machine& machine, int followers,
                             ReplicateOptions* options) {
   const auto sizes = ParseSizes(flags.entry_bytes);
@@ -218,6 +230,8 @@ absl::Status ParseWorkloads(const ReplicateFlags& flags, const Machine& machine,
   workload.set_groups(flags.groups);
   workload.set_storage(*storage);
   workload.set_records(flags.records);
+  workload.set_registered_memory(flags.registered_memory);
+  if (absl::Status status = ParseNodeOptions(flags.options, &workload); !status.ok()) return status;
   for (const auto& [least, most] : *sizes) {
     for (const Load& load : *loads) {
       workload.set_entry_bytes(static_cast<uint32_t>(least));

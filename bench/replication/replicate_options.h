@@ -34,6 +34,8 @@ struct ReplicateFlags {
   std::string placement;
   std::string storage = "none";
   std::string records;
+  std::string options;
+  bool registered_memory = false;
   int entries_per_message = 1;
   int ack_every = 1;
   int groups = 1;

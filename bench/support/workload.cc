@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "absl/strings/str_split.h"
 #include "base/read_file.h"
 
 namespace hawser::bench {
@@ -44,6 +45,10 @@ Workload DefaultWorkload() {
 int EffectiveAckEvery(const Workload& workload) {
   return std::max(1, std::min(workload.ack_every(),
                               workload.depth() / std::max(1, workload.entries_per_message())));
+}
+
+std::pair<std::string, std::string> SplitOption(absl::string_view option) {
+  return absl::StrSplit(option, absl::MaxSplits('=', 1));
 }
 
 bool MergesRuns(const Workload& workload) {

@@ -6,8 +6,10 @@
 #include <cstddef>
 #include <cstdint>
 #include <string>
+#include <utility>
 
 #include "absl/strings/string_view.h"
+#include "absl/types/span.h"
 #include "bench/replicate.pb.h"
 
 namespace hawser::bench {
@@ -36,6 +38,9 @@ int EffectiveAckEvery(const Workload& workload);
 // Returns true if the followers of the workload's contestant handle the appends that have arrived
 // together as one.
 bool MergesRuns(const Workload& workload);
+
+// Returns the name and the value of an element of Workload::options.
+std::pair<std::string, std::string> SplitOption(absl::string_view option);
 
 // An EntrySizes knows the size of each entry of a log. All members compute the same sizes.
 //
@@ -67,10 +72,12 @@ class EntryData {
 
   // Returns the data of the entry `index`, which is valid as long as this object.
   absl::string_view Of(uint64_t index) const;
+  // Returns the memory that contains the data of all entries.
+  absl::Span<char> memory() { return absl::MakeSpan(bytes_); }
 
  private:
   const EntrySizes sizes_;
-  const std::string bytes_;
+  std::string bytes_;
 };
 
 }  // namespace hawser::bench

@@ -204,5 +204,18 @@ TEST(ReplicateOptionsTest, CompressionIsMeasuredOnlyWithRecords) {
   }
 }
 
+TEST(ReplicateOptionsTest, OptionsOfNodesAreCheckedAndPassedOn) {
+  ReplicateFlags flags;
+  flags.options = "rdma_slot_bytes=16384  rdma_spin_us_max=0";
+  flags.registered_memory = true;
+  const absl::StatusOr<ReplicateOptions> options = ParseReplicateOptions(flags, kMachine);
+  ASSERT_TRUE(options.ok()) << options.status();
+  EXPECT_THAT(options->workloads[0].options(),
+              testing::ElementsAre("rdma_slot_bytes=16384", "rdma_spin_us_max=0"));
+  EXPECT_TRUE(options->workloads[0].registered_memory());
+  EXPECT_THAT(ErrorFor([](ReplicateFlags* f) { f->options = "slots=1"; }), HasSubstr("slots"));
+  EXPECT_THAT(ErrorFor([](ReplicateFlags* f) { f->options = "spin_us"; }), HasSubstr("spin_us"));
+}
+
 }  // namespace
 }  // namespace hawser::bench
