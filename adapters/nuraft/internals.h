@@ -3,7 +3,8 @@
 
 // Contains every use of protected members of nuraft::raft_server. No public method lets a follower
 // grant or request a pre-vote before its election timeout, or reaches a leader's record of a
-// follower. voter_test.cc and large_test.cc in tests/adapters/nuraft check their effects.
+// follower, or does the work of its threads. voter_test.cc, large_test.cc and manager_test.cc in
+// tests/adapters/nuraft check their effects.
 
 #include <algorithm>
 #include <cstddef>
@@ -24,6 +25,25 @@ class NuRaftInternals {
 
   // True if raft_server::shutdown was called. Does not need the lock.
   static bool HasEnded(const ::nuraft::raft_server& server) { return server.*&Access::stopping_; }
+
+  static ::nuraft::context& ContextOf(::nuraft::raft_server* server) {
+    return *(server->*&Access::ctx_);
+  }
+
+  // Does the work of NuRaft's thread for appends once. The caller must not hold the lock.
+  static void SendAppends(::nuraft::raft_server* server) {
+    (server->*&Access::append_entries_in_bg_exec)();
+  }
+
+  // Does the work of NuRaft's thread for commits once. Returns false if entries are left, as while
+  // another thread creates a snapshot. The caller must not hold the lock.
+  static bool Commit(::nuraft::raft_server* server) {
+    (server->*&Access::commit_in_bg_exec)(/*timeout_ms=*/0);
+    Access::ReportAppliedByPeers<Access>(server, /*preferred=*/0);
+    const uint64_t applied = server->get_committed_log_idx();
+    return applied >= server->get_target_committed_log_idx() ||
+           applied >= server->get_last_log_idx() || server->*&Access::sm_commit_paused_;
+  }
 
   // Returns the term of an entry, which can be the last one of the snapshot.
   uint64_t TermAt(uint64_t index) const { return (server_.*&Access::term_for_log)(index); }
@@ -101,8 +121,11 @@ class NuRaftInternals {
  private:
   // Has no instances. Pointers to these members apply to any raft_server.
   struct Access : ::nuraft::raft_server {
+    using raft_server::append_entries_in_bg_exec;
     using raft_server::check_leadership_validity;
     using raft_server::clear_snapshot_sync_ctx;
+    using raft_server::commit_in_bg_exec;
+    using raft_server::ctx_;
     using raft_server::get_not_responding_peers_count;
     using raft_server::get_num_voting_members;
     using raft_server::get_quorum_for_commit;
@@ -115,11 +138,23 @@ class NuRaftInternals {
     using raft_server::out_of_log_range_;
     using raft_server::peers_;
     using raft_server::request_prevote;
+    using raft_server::sm_commit_paused_;
     using raft_server::steps_to_down_;
     using raft_server::stopping_;
     using raft_server::target_priority_;
     using raft_server::term_for_log;
     using raft_server::update_target_priority;
+
+    // Completes the writes that track_peers_sm_commit_idx_ holds back. NuRaft 3.0.0 lacks it.
+    template <typename Self, typename = decltype(&Self::scan_sm_commit_and_notify)>
+    static void ReportAppliedByPeers(raft_server* server, int /*preferred*/) {
+      const uint64_t index = server->*&Self::sm_commit_notifier_target_idx_;
+      if (index > server->*&Self::sm_commit_notifier_notified_idx_) {
+        (server->*&Self::scan_sm_commit_and_notify)(index);
+      }
+    }
+    template <typename Self>
+    static void ReportAppliedByPeers(raft_server* /*server*/, int64_t /*preferred*/) {}
   };
 
   // Returns null for a server that is not a member, such as one that is joining.

@@ -40,6 +40,7 @@
 #include "adapters/nuraft/internal/large_responses.h"
 #include "adapters/nuraft/internal/listening.h"
 #include "adapters/nuraft/internal/loop.h"
+#include "adapters/nuraft/internal/manager.h"
 #include "adapters/nuraft/internal/metadata.h"
 #include "adapters/nuraft/internal/peers.h"
 #include "adapters/nuraft/internal/pre_vote.h"
@@ -95,8 +96,8 @@ namespace hawser {
 //
 // Threads: every method can be called on any thread. NuRaft handles appends, votes and responses on
 // the thread that polls the Transport, which saves two context switches for each. If that takes
-// more than 10 to 20 ms, a second thread polls instead (loop.h), so the Transport goes on while
-// NuRaft waits for a disk. A third thread appends forwarded writes. A fourth one handles snapshots
+// more than 10 to 20 ms, another thread polls instead (loop.h), so the Transport goes on while
+// NuRaft waits for a disk. One more thread appends forwarded writes. Another one handles snapshots
 // and other slow requests, and waits for the commit of forwarded writes in blocking mode. NuRaft's
 // timers and those of the adapter have one thread each.
 //
@@ -130,6 +131,14 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
 
   // The transport, for Describe, PinLink or an admin server.
   Transport* transport() { return transport_.get(); }
+
+  // Returns a replacement for NuRaft's threads for appends and commits, which saves two context
+  // switches for each write. Assign it to custom_global_mgr_ of a context that uses this transport,
+  // before the raft_server is created. The state machine then runs on the polling thread while a
+  // batch of commits takes less than 50 us, and otherwise on another one, but never on two at once.
+  // Nothing is committed after stop. Do not use it for servers of ForGroup, which would wait for
+  // each other.
+  ::nuraft::global_mgr* manager() { return manager_.get(); }
 
   // Connects to the servers in the configuration of `server`, and passes requests to it. If
   // NuRaftCheckFastElection fails for `server`, shuts it down and throws std::invalid_argument.
@@ -542,6 +551,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   const std::shared_ptr<NuRaftLargeResponses> large_responses_;
   NuRaftOwnTimers own_timers_;  // Their tasks never wait for a raft_server.
   NuRaftLoop loop_;
+  const std::shared_ptr<NuRaftManager> manager_ = std::make_shared<NuRaftManager>(&loop_);
   NuRaftPeers peers_;
   NuRaftResponses responses_;
   NuRaftSnapshots snapshots_;

@@ -95,8 +95,9 @@ class NuRaftFastElectionTest : public testing::Test {
     if (id <= static_cast<int>(processes_.size())) process(id).machines.push_back(machine);
     nuraft::raft_server::init_options init;
     init.skip_initial_election_timeout_ = true;
-    auto raft = std::make_shared<nuraft::raft_server>(
-        NewNuRaftContext(NewState(id), machine, connector, nullptr, params_), init);
+    auto* const context = NewNuRaftContext(NewState(id), machine, connector, nullptr, params_);
+    if (uses_manager_) context->custom_global_mgr_ = process(id).transport->manager();
+    auto raft = std::make_shared<nuraft::raft_server>(context, init);
     connector->listen(raft);
     return raft;
   }
@@ -134,6 +135,7 @@ class NuRaftFastElectionTest : public testing::Test {
   std::vector<int> priorities_ = {1, 1, 0};
   int learner_ = 0;
   int groups_ = 1;
+  bool uses_manager_ = false;
   std::deque<Process> processes_;
 };
 

@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
+#include <functional>
 #include <libnuraft/nuraft.hxx>
 #include <memory>
 #include <mutex>
@@ -21,6 +22,7 @@ namespace hawser {
 class MemoryMachine final : public nuraft::state_machine {
  public:
   nuraft::ptr<nuraft::buffer> commit(nuraft::ulong index, nuraft::buffer& data) override {
+    if (before_commit) before_commit();
     const std::lock_guard<std::mutex> lock(mu_);
     if (index <= committed_) return nuraft::buffer::alloc(1);
     data.pos(0);
@@ -44,6 +46,8 @@ class MemoryMachine final : public nuraft::state_machine {
   bool apply_snapshot(nuraft::snapshot&) override { return false; }
   nuraft::ptr<nuraft::snapshot> last_snapshot() override { return nullptr; }
   void create_snapshot(nuraft::snapshot&, nuraft::async_result<bool>::handler_type&) override {}
+
+  std::function<void()> before_commit;  // Must be set before the first write.
 
  private:
   std::mutex mu_;
