@@ -19,7 +19,6 @@ import "C"
 import (
 	"fmt"
 	"os"
-	"runtime"
 	"syscall"
 	"time"
 	"unsafe"
@@ -30,6 +29,7 @@ import (
 type poller struct {
 	file       *os.File
 	descriptor syscall.RawConn
+	yielder    *yielder
 	records    []byte // The borrowed records that were not handled yet.
 }
 
@@ -46,8 +46,19 @@ func newPoller(c *C.hawser_node) (*poller, error) {
 		return nil, fmt.Errorf("hawser: %w", err)
 	}
 	p := &poller{file: os.NewFile(uintptr(fd), "hawser")}
-	p.descriptor, err = p.file.SyscallConn()
-	return p, err
+	if p.descriptor, err = p.file.SyscallConn(); err == nil {
+		p.yielder, err = newYielder()
+	}
+	if err != nil {
+		p.file.Close()
+		return nil, fmt.Errorf("hawser: %w", err)
+	}
+	return p, nil
+}
+
+func (p *poller) close() {
+	p.file.Close()
+	p.yielder.close()
 }
 
 // run is the event loop. It frees the node at its end.
@@ -74,7 +85,7 @@ func (n *Node) run(p *poller) {
 				return false
 			}
 			// The goroutines that wait for these records run before the next look at the node.
-			runtime.Gosched()
+			p.yielder.yield(r.bytes > 0)
 		}
 	})
 	returned = true

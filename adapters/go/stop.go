@@ -77,7 +77,7 @@ func (n *Node) fail(err error) {
 // release frees what the node owns, after its last record.
 func (n *Node) release(p *poller) {
 	n.fail(ErrStopped)
-	p.file.Close()
+	p.close()
 	C.hawser_destroy(n.c)
 	n.relays.close()
 	n.pemFiles.close()
