@@ -99,6 +99,18 @@ TEST_F(PermissionsTest, ChangesOnLoopbackNeedTheExactToken) {
   }
 }
 
+TEST_F(PermissionsTest, ShortestAndLongestTokenMatchNoOtherLength) {
+  for (const size_t size : {16, 4096}) {
+    const std::string token(size, 'x');
+    options_.change_token_file = WriteToken("change", token);
+    const auto permissions = Make();
+    EXPECT_EQ(Change(*permissions, LocalWith("Bearer " + token)), kOk);
+    for (const std::string& wrong : {token.substr(1), token + 'x', token + '\n', token + '\0'}) {
+      EXPECT_EQ(Change(*permissions, LocalWith("Bearer " + wrong)), kDenied) << size;
+    }
+  }
+}
+
 TEST_F(PermissionsTest, CallerWithTwoTokensIsDenied) {
   options_.change_token_file = WriteToken("change", kToken);
   Caller caller = LocalWith(absl::StrCat("Bearer ", kToken));
