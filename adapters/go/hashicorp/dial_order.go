@@ -19,6 +19,8 @@ import (
 const (
 	// dialDelayMax limits the wait. It is Raft's default lease.
 	dialDelayMax = 500 * time.Millisecond
+	// repeatingTime is how long after the loss of a link the node repeats slow dials (stream/dialer.h).
+	repeatingTime = 12 * time.Second
 	// anyLeader stands for the sender of the heartbeats that this server receives.
 	anyLeader raft.ServerID = ""
 )
@@ -36,6 +38,7 @@ type dialOrder struct {
 	awaited  map[raft.ServerID]bool      // Those of them without one since the loss.
 	delay    context.Context             // Ends when the dials can go on.
 	endDelay context.CancelFunc
+	began    time.Time // Of the last delay.
 }
 
 func (o *dialOrder) init() {
@@ -57,6 +60,7 @@ func (o *dialOrder) onLinkLost() {
 		}
 	}
 	if len(o.awaited) > 0 && o.delay.Err() != nil {
+		o.began = time.Now()
 		o.delay, o.endDelay = context.WithTimeout(context.Background(), o.delayMax)
 	}
 }
@@ -84,6 +88,14 @@ func (o *dialOrder) currentDelay() context.Context {
 	return o.delay
 }
 
+// isLossRecent returns true while an address gets one dial at a time. If a dial is slow for lack of CPU
+// time, its repetitions would take the time that an election needs.
+func (o *dialOrder) isLossRecent() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return time.Since(o.began) < repeatingTime
+}
+
 // wait returns at the end of the delay or of ctx.
 func (o *dialOrder) wait(ctx context.Context) error {
 	select {
@@ -97,7 +109,7 @@ func (o *dialOrder) wait(ctx context.Context) error {
 // admit returns when the node may dial an address. The caller must call done after the dial, also if there
 // is an error. The node repeats a slow dial every 50 ms, and ignores the failure of such a repetition.
 func (o *dialOrder) admit(ctx context.Context, address string, isUrgent bool) (done func(), err error) {
-	if o.currentDelay().Err() != nil {
+	if !o.isLossRecent() {
 		return func() {}, nil
 	}
 	if _, isRepeated := o.pending.LoadOrStore(address, nil); isRepeated {

@@ -91,6 +91,24 @@ func TestDialThatCanBeEvidenceDoesNotWaitButIsNotRepeated(t *testing.T) {
 	}
 }
 
+func TestSlowDialIsNotRepeatedSoonAfterResetAlthoughHeartbeatsPass(t *testing.T) {
+	t.Parallel()
+	var order dialOrder
+	order.init()
+	order.delayMax = patience
+	order.onHeartbeat(anyLeader)
+	order.onLinkLost()
+	order.onHeartbeat(anyLeader)
+	_, err := order.admit(t.Context(), "server", false)
+	must(t, err)
+	if _, err = order.admit(t.Context(), "server", false); err != errDialPending {
+		t.Errorf("the repetition gets %v", err)
+	}
+	order.began = order.began.Add(-repeatingTime) // A dial that hangs must not bar its address for ever.
+	_, err = order.admit(t.Context(), "server", false)
+	must(t, err)
+}
+
 func TestOnlyDialToLeaderWithDirectCanBeEvidence(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []string{"on", "direct"} {
