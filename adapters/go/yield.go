@@ -4,11 +4,16 @@ import (
 	"os"
 	"runtime"
 	"syscall"
+	"time"
 	"unsafe"
 )
 
-// socketsInterval is the number of empty turns between two looks at the program's sockets.
-const socketsInterval = 8
+// The longest times between two looks at the program's sockets, while turns have no records and while they
+// have some. A look takes two system calls.
+const (
+	idleLookInterval = 10 * time.Microsecond
+	busyLookInterval = 100 * time.Microsecond
+)
 
 // yielder lets the program's goroutines run between the turns of an event loop that polls.
 //
@@ -19,7 +24,10 @@ type yielder struct {
 	descriptor syscall.RawConn
 	wake       func(uintptr) bool // The method wakeOnce, which would be allocated for each use.
 	hasWritten bool
-	emptyTurns uint
+	hadRecords bool      // True if the last turn had records.
+	start      time.Time // The following times count from here.
+	idleSince  time.Duration
+	lastLook   time.Duration
 }
 
 func newYielder() (*yielder, error) {
@@ -27,7 +35,7 @@ func newYielder() (*yielder, error) {
 	if errno != 0 {
 		return nil, os.NewSyscallError("eventfd2", errno)
 	}
-	y := &yielder{file: os.NewFile(fd, "hawser-yield")}
+	y := &yielder{file: os.NewFile(fd, "hawser-yield"), start: time.Now()}
 	y.wake = y.wakeOnce
 	var err error
 	if y.descriptor, err = y.file.SyscallConn(); err != nil {
@@ -41,15 +49,23 @@ func (y *yielder) close() { y.file.Close() }
 
 // yield returns when the goroutines that are ready have had a chance to run.
 func (y *yielder) yield(hadRecords bool) {
-	y.emptyTurns++
-	if hadRecords {
-		y.emptyTurns = 0
-	}
 	y.hasWritten = false
-	// The first empty turn often only sends what the last records have caused.
-	if y.emptyTurns%socketsInterval != 2 || y.descriptor.Read(y.wake) != nil {
+	if !y.isLookDue(time.Since(y.start), hadRecords) || y.descriptor.Read(y.wake) != nil {
 		runtime.Gosched()
 	}
+}
+
+func (y *yielder) isLookDue(now time.Duration, hadRecords bool) bool {
+	// The goroutines that handle records run until the next turn, so idle time begins after that.
+	if hadRecords || y.hadRecords {
+		y.idleSince = now
+	}
+	y.hadRecords = hadRecords
+	if now-y.idleSince < idleLookInterval && now-y.lastLook < busyLookInterval {
+		return false
+	}
+	y.idleSince, y.lastLook = now, now
+	return true
 }
 
 // wakeOnce makes the descriptor readable, and returns false until the runtime has noticed that.
