@@ -4,12 +4,21 @@ import json
 import shutil
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 import toolchains
 
 ROOT = Path(__file__).resolve().parents[2]
 OPENRAFT_ALPHA = "0.10.0-alpha.37"
+NEWEST_ETCD, NEWEST_ETCD_VERSION = "go.etcd.io/etcd/server/v3", "v3.7.5"
+ETCD_MAIN = f"""package main
+
+import "os"
+import "{NEWEST_ETCD}/etcdmain"
+
+func main() {{ etcdmain.Main(os.Args) }}
+"""
 
 
 def run(*command: object, cwd: Path = ROOT, env: dict[str, str] | None = None) -> str:
@@ -19,6 +28,18 @@ def run(*command: object, cwd: Path = ROOT, env: dict[str, str] | None = None) -
     if done.returncode != 0:
         sys.exit(f"{done.stdout}this command has failed in {cwd}: {' '.join(words)}")
     return done.stdout
+
+
+def make_etcd_module(directory: Path, prefix: str) -> dict[str, str]:
+    """Makes a module with the newest etcd, as docs/etcd.md does. Returns the variables for Go."""
+    # With -trimpath, the builds of the dependencies do not depend on the directory.
+    environment = {**toolchains.later_go_environment(prefix), "GOFLAGS": "-trimpath",
+                   "CPATH": f"{prefix}/include", "LIBRARY_PATH": f"{prefix}/lib"}
+    directory.mkdir(exist_ok=True)
+    (directory / "main.go").write_text(ETCD_MAIN)
+    run("sh", "-ec", f"exec 2>&1; go mod init etcd; go get {NEWEST_ETCD}@{NEWEST_ETCD_VERSION}; "
+        "go mod tidy; go mod vendor", cwd=directory, env=environment)
+    return environment
 
 
 class Build:
@@ -34,7 +55,7 @@ class Build:
 
     def member(self, raft: str, transport: str = "hawser") -> Path:
         # etcd has only the transport with which it was built.
-        return self.directory / ("etcd_own" if (raft, transport) == ("etcd", "own") else raft)
+        return self.directory / (f"{raft}_own" if "etcd" in raft and transport == "own" else raft)
 
     def install(self) -> None:
         run(self.sources / "tools/install", self.prefix)
@@ -45,7 +66,12 @@ class Build:
         if raft == "hashicorp":
             self._build_hashicorp(member)
         elif raft == "etcd":
-            self._build_etcd(member, transport == "hawser")
+            self._build_etcd(member, transport == "hawser", self.directory,
+                             toolchains.etcd_environment(str(self.prefix)))
+        elif raft == "newest_etcd":
+            with tempfile.TemporaryDirectory() as module:
+                self._build_etcd(member, transport == "hawser", Path(module),
+                                 make_etcd_module(Path(module), str(self.prefix)))
         elif raft == "libraft":
             self._compile(member, raft, ["hawser-raft"], [])
         elif raft == "nuraft":
@@ -67,20 +93,20 @@ class Build:
         run(toolchains.later_go(environment), "build", *tags, "-ldflags=-w", "-o", member, ".",
             cwd=self.sources / "tests/situations/hashicorp", env=environment)
 
-    def _build_etcd(self, member: Path, over_hawser: bool) -> None:
-        environment = toolchains.etcd_environment(str(self.prefix))
+    def _build_etcd(self, member: Path, over_hawser: bool, module: Path,
+                    environment: dict[str, str]) -> None:
         files = sorted(self.sources.glob("tests/situations/etcd/*.go"))
         script = "adapters/etcd/overlay.py"
         # The script of an earlier release does not know all imports of the member.
-        current = json.loads(run(ROOT / script, *files, env=environment))["Replace"]
+        current = json.loads(run(ROOT / script, *files, cwd=module, env=environment))["Replace"]
         replaced = {str(file): current[str(file)] for file in files}
         if over_hawser:
-            adapter = json.loads(run(self.sources / script, env=environment))["Replace"]
-            replaced = {**adapter, **replaced}
+            adapter = json.loads(run(self.sources / script, cwd=module, env=environment))
+            replaced = {**adapter["Replace"], **replaced}
         overlay = self.directory / "overlay.json"
         overlay.write_text(json.dumps({"Replace": replaced}))
         run("go", "build", *toolchains.ETCD_BUILD_FLAGS, "-overlay", overlay, "-o", member, *files,
-            cwd=self.directory, env=environment)
+            cwd=module, env=environment)
 
     def _build_crate(self, member: Path, name: str) -> None:
         environment = toolchains.cargo_environment(str(self.prefix))

@@ -13,20 +13,8 @@ from pathlib import Path
 sys.path[:0] = [os.path.abspath("tests/packaging"), os.path.abspath("tests/situations")]
 import installed  # noqa: E402
 import toolchains  # noqa: E402
-from builds import Build  # noqa: E402
+from builds import NEWEST_ETCD, Build, make_etcd_module  # noqa: E402
 
-NEWEST = "go.etcd.io/etcd/server/v3"
-NEWEST_VERSION = "v3.7.5"
-MAIN = f"""package main
-
-import (
-    "os"
-
-    "{NEWEST}/etcdmain"
-)
-
-func main() {{ etcdmain.Main(os.Args) }}
-"""
 DEBIAN = "/usr/share/gocode/src/go.etcd.io/etcd"
 GO_TESTS = sorted(glob.glob(os.path.abspath("tests/adapters/etcd/*_test.go")))
 PUTS = os.path.abspath("bench/etcd/puts.go")
@@ -94,16 +82,9 @@ def build_debian(out: str, scratch: str, prefix: str) -> None:
 
 
 def build_newest(out: str, directory: str, prefix: str) -> None:
-    """Makes a module as docs/etcd.md does."""
     os.makedirs(out, exist_ok=True)
-    os.mkdir(directory)
-    Path(directory, "main.go").write_text(MAIN)
-    # With -trimpath, the builds of the dependencies do not depend on the directory.
-    environment = {**toolchains.later_go_environment(prefix), "GOFLAGS": "-trimpath",
-                   "CPATH": f"{prefix}/include", "LIBRARY_PATH": f"{prefix}/lib"}
-    etcd = Etcd(NEWEST, directory, environment)
-    etcd.run("sh", "-ec", f"go mod init etcd; go get {NEWEST}@{NEWEST_VERSION}; go mod tidy; "
-                          "go mod vendor")
+    environment = make_etcd_module(Path(directory), prefix)
+    etcd = Etcd(NEWEST_ETCD, directory, environment)
     etcd.write_overlay()
     etcd.build(out, ".")
     etcd.copy_overlay(etcd.package, f"{directory}/rafthttp")

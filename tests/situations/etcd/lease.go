@@ -53,7 +53,7 @@ func (s *server) read() (last uint64, err error) {
 		}
 		// A former leader can acknowledge a committed write before this member has applied it.
 		select {
-		case <-etcd.Server.ApplyWait():
+		case <-etcd.applied():
 		case <-ctx.Done():
 			return ctx.Err()
 		}

@@ -3,7 +3,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -50,7 +49,7 @@ type running struct {
 	client *clientv3.Client
 }
 
-func (r *running) leads() bool { return r.Server.Leader() == r.Server.ID() }
+func (r *running) leads() bool { return r.Server.Leader() == r.id() }
 
 type server struct {
 	lease     lease
@@ -298,8 +297,8 @@ func (s *server) remove(name string) error {
 	})
 }
 
-// snapshot changes options of the running server, because etcd has no function for this. Only
-// etcd's log shows whether the entries were dropped, which it omits for 30 s after sending a snapshot.
+// snapshot changes options of the running server, because etcd has no function for this.
+// etcd drops no entries for 30 s after sending a snapshot.
 func (s *server) snapshot(ballastMiB uint64) error {
 	ballast, err := s.local(ballastPrefix)
 	for number := uint64(len(ballast)) + 1; err == nil && number <= ballastMiB; number++ {
@@ -308,17 +307,15 @@ func (s *server) snapshot(ballastMiB uint64) error {
 	if err != nil {
 		return err
 	}
-	compactions := func() int {
-		return bytes.Count(must(os.ReadFile(s.logFile)), []byte("compacted Raft logs"))
-	}
-	config := &s.etcd.Load().Server.Cfg
+	etcd := s.etcd.Load()
+	config, before := &etcd.Server.Cfg, etcd.firstIndex()
 	config.SnapshotCatchUpEntries = 1
-	before := compactions()
 	config.SnapshotCount = 1
 	time.Sleep(retryPause)
 	config.SnapshotCount = never
 	time.Sleep(retryPause)
-	if compactions() == before {
+	config.SnapshotCatchUpEntries = never // etcd 3.7 would go on to drop its log every 100 entries.
+	if etcd.firstIndex() == before {
 		return errors.New("etcd has kept its log")
 	}
 	return nil
