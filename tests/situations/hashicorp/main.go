@@ -55,7 +55,8 @@ func newTransport(c commandLine) raft.Transport {
 		return must(hashicorp.New(c.address, options))
 	}
 	config := &raft.NetworkTransportConfig{MaxPool: 3, Timeout: requestTimeout}
-	if c.transport == "tuned" {
+	// With the default depth, the stock pipeline can block for ever after a rejection. Only measurements keep it.
+	if c.transport == "tuned" || (c.transport == "own" && logKind == "") {
 		config.MaxRPCsInFlight = deepPipeline
 	}
 	advertised := must(net.ResolveTCPAddr("tcp", c.address))
