@@ -21,6 +21,7 @@ from soak.progress import CatchUp, Disturbances, Position, Service
 from soak.rafts import RAFTS
 from soak.site import Programs
 from soak.trial import Tally, Trial
+from soak.watcher import Watcher
 from waiting import Broken, Crashed, Stalled
 
 PROGRAM = Program(Path("prefix"), Path("member"), "hawser")
@@ -116,9 +117,10 @@ class MemoryTest(unittest.TestCase):
 class ExcusesTest(unittest.TestCase):
     OUTAGE = Stalled("outage", "no writes")
 
-    def soak(self, *failures: Broken | None) -> Tally:
+    def soak(self, *failures: Broken | None, faults: tuple[bool, ...] = (True, True)) -> Tally:
         with mock.patch.object(run_soak, "Trial") as trial:
             trial.return_value.run.side_effect = failures
+            trial.return_value.has_had_faults.side_effect = faults
             tally = run_soak.run_cluster(PLAN, Programs(PROGRAM, own=Path("own")), 1, 10)
         self.assertEqual("own", trial.call_args.args[1].current.transport)
         return tally
@@ -127,6 +129,10 @@ class ExcusesTest(unittest.TestCase):
         self.assertEqual(Tally(excused=1), self.soak(self.OUTAGE, self.OUTAGE))
         for stock in (None, Stalled("shutdown", "it hangs"), Broken("a crash")):
             self.assertRaisesRegex(Broken, "no writes", self.soak, self.OUTAGE, stock)
+
+    def test_stall_before_the_first_fault_neither_has_nor_is_an_excuse(self) -> None:
+        for faults in ((False, True), (True, False)):
+            self.assertRaises(Broken, self.soak, self.OUTAGE, self.OUTAGE, faults=faults)
 
     def test_known_exit_of_a_raft_is_excused_only_if_the_stock_transport_has_it(self) -> None:
         crash = Crashed("exit -16")
@@ -144,22 +150,50 @@ class ExcusesTest(unittest.TestCase):
         self.assertEqual(3, len(run(excused, passed, passed)))
         self.assertRaisesRegex(Broken, "inconclusive: 2 of 3", run, excused, passed, excused)
 
-    def test_stall_does_not_hide_a_wrong_history(self) -> None:
-        for order, text in (((0, 1), "no writes"), ((0, 1, 1), "twice"), ((1, 0), "follows"),
-                            ((0, 2), "skipped")):
-            commands, numbers = Commands(), []
-            for _ in range(3):
-                serials = commands.begin_sized(1, 100)
-                commands.acknowledge(serials)
-                numbers.append(recorded_as(serials[0], 100))
-            commands.compare([numbers[each] for each in order])
-            watcher = mock.Mock(failure=self.OUTAGE, **{"raise_failure.side_effect": self.OUTAGE})
-            parts = dict.fromkeys(("Site", "leaks", "operator_view", "waiting"), mock.DEFAULT)
-            with mock.patch.multiple("soak.trial", Commands=mock.Mock(return_value=commands),
-                                     Watcher=mock.Mock(return_value=watcher), **parts):
-                trial = Trial(PLAN, Programs(PROGRAM), 10)
-                self.addCleanup(trial.close, keep_files=False)
-                self.assertRaisesRegex(Broken, text, trial.run, 0)
+    def end(self, failure: Broken | None, order: tuple[int, ...], code: int | None = None) -> None:
+        """Runs a cluster whose member has `order` and `code` only after the watcher's last turn."""
+        commands, numbers = Commands(), []
+        for _ in range(3):
+            serials = commands.begin_sized(1, 100)
+            commands.acknowledge(serials)
+            numbers.append(recorded_as(serials[0], 100))
+        last, site = mock.Mock(is_alive=lambda: code is None), mock.MagicMock()
+        last.request.return_value = [numbers[each] for each in order]
+        last.process.popen.poll.return_value = code
+        site().cluster.members = [last]
+        parts = dict.fromkeys(("leaks", "operator_view", "waiting"), mock.DEFAULT)
+        steps = dict.fromkeys(("_check_safety", "_check_leaks", "_watch_memory"), mock.DEFAULT)
+        with (mock.patch.multiple("soak.trial", Commands=lambda: commands, Site=site, **parts),
+              mock.patch.multiple(Trial, _storm=mock.Mock(side_effect=failure), **steps),
+              mock.patch.object(Watcher, "_run")):
+            trial = Trial(PLAN, Programs(PROGRAM), 10)
+            self.addCleanup(trial.close, keep_files=False)
+            trial.run(0)
+
+    def test_no_end_of_a_cluster_hides_a_wrong_history(self) -> None:
+        self.end(None, (0, 1))
+        for failure in (None, self.OUTAGE, Crashed("exit -16"), Broken("a leak")):
+            for order, text in (((0, 1, 1), "twice"), ((1, 0), "follows"), ((0, 2), "skipped")):
+                self.assertRaisesRegex(Broken, text, self.end, failure, order)
+
+    def test_stall_does_not_hide_a_crash(self) -> None:
+        self.assertRaises(Stalled, self.end, self.OUTAGE, ())
+        self.assertRaises(Crashed, self.end, self.OUTAGE, (), code=-11)
+
+    def test_failing_disk_permits_only_one_exit_code(self) -> None:
+        for code in (-6, 0, 1, 2, 240):
+            watcher, ended = Watcher(mock.MagicMock(), Commands(), 1), mock.Mock()
+            self.addCleanup(watcher.close)
+            ended.process.popen.poll.return_value = code
+            watcher.may_fail.add(ended.process)
+            watcher.check_exit(ended)
+            self.assertEqual(code != 1, isinstance(watcher.failure, Crashed), code)
+
+    def test_longer_outage_stretches_no_other_limit(self) -> None:
+        with (mock.patch("sys.argv", ["soak", "--outage-s=40"]), mock.patch("waiting.PATIENCE_S"),
+              mock.patch.multiple(run_soak, network=mock.DEFAULT, find_programs=lambda _: ({}, 0))):
+            run_soak.main()
+            self.assertEqual((40, 30), (run_soak.waiting.PATIENCE_S, member.SHUTDOWN_S))
 
     def test_wrong_data_has_no_excuse(self) -> None:
         self.assertRaisesRegex(Broken, "stale", self.soak, Broken("stale"), Broken("stale"))

@@ -18,7 +18,7 @@ from typing import Iterator
 
 import toolchains
 import waiting
-from driver import member, network, side_by_side
+from driver import network, side_by_side
 from driver.member import Program
 from soak import builds, groups
 from soak.plan import ROTATION, Plan, plan_of
@@ -28,7 +28,8 @@ from soak.site import Programs
 from soak.trial import CALM_S, Tally, Trial
 from waiting import Broken, Crashed, Stalled
 
-# For each step of the driver, and for a follower that stands still. It grows with --outage-s.
+# For each step of the driver, and for a follower that stands still. A longer time would hide the
+# stalls that Hawser's own timeouts of 60 s end.
 PATIENCE_S = 40
 MINUTES = 3
 
@@ -73,6 +74,8 @@ def possible_plan(raft: Raft, seed: int, programs: Programs) -> Plan:
 
 def excusable_kind(failure: Broken, trial: Trial) -> str | None:
     """Returns the kind of a failure that the Raft itself can cause, or None."""
+    if not trial.has_had_faults():
+        return None
     if isinstance(failure, Stalled):
         return failure.kind
     return trial.crash_of_raft() if isinstance(failure, Crashed) else None
@@ -98,6 +101,8 @@ def fails_without_hawser(kind: str, plan: Plan, programs: Programs, seconds: flo
 
 def run_cluster(plan: Plan, programs: Programs, seconds: float, outage_s: float) -> Tally:
     """Raises Broken if the cluster fails, unless the Raft has the same fault without Hawser."""
+    if plan.moves and programs.for_moves:
+        programs = programs.for_moves
     trial, name = Trial(plan, programs, outage_s), plan.raft.name
     begin, failure = time.monotonic(), None
     try:
@@ -221,9 +226,7 @@ def main() -> int:
     except KeyboardInterrupt:
         sys.exit("interrupted")
     network.enter_own_namespace(with_mounts=True)
-    slowness = max(1, arguments.outage_s / OUTAGE_S)
-    waiting.PATIENCE_S = PATIENCE_S * slowness
-    member.SHUTDOWN_S *= slowness
+    waiting.PATIENCE_S = PATIENCE_S
     tallies = {name: Tally() for name in programs}
 
     def add(name: str, tally: Tally) -> None:

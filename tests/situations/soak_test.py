@@ -117,6 +117,13 @@ class PlanTest(unittest.TestCase):
                 self.assertTrue(any(getattr(plan, name) for plan in plans), name)
             self.assertTrue(any("memory_bytes_max" in plan.options for plan in plans))
 
+    def test_only_clients_of_libraft_pause_for_two_round_trips(self) -> None:
+        for name, raft in RAFTS.items():
+            plan = plan_of(raft, 1)
+            pauses_ms = [1000 * plan.pause_left_s(now / 100) for now in range(1000)]
+            self.assertEqual(name == "libraft", max(pauses_ms) > 2 * plan.path.round_trip_ms)
+            self.assertGreater(pauses_ms.count(0), 600)
+
     def test_only_old_releases_are_spared_large_commands(self) -> None:
         plans = [plan_of(RAFTS["etcd"], 15, is_old) for is_old in (False, True)]
         self.assertEqual([(True, COMMAND_BYTES_MAX), (True, 16384)],

@@ -20,6 +20,8 @@ RELEASE_0_3_0 = "d159e3a"
 # The part of tools/test whose packages a member needs.
 PACKAGE_GROUPS = {"hashicorp": "go", "openraft": "rust", "raft-rs": "rust", "nuraft": "nuraft",
                   "etcd": "etcd", "libraft": "libraft"}
+# Over the stock transport of etcd 3.4, a former leader can stay behind for good on a slow link.
+MEMBERS_FOR_MOVES = {"etcd": "newest_etcd"}
 
 
 def has_nuraft() -> bool:
@@ -69,7 +71,7 @@ def programs_of(rafts: list[str], transport: str, earlier: str,
             build_card(card)
         if release and with_release:
             releases.build(release, list(with_release))
-        for raft in rafts:
+        for raft in [*rafts, *filter(None, map(MEMBERS_FOR_MOVES.get, rafts))]:
             current.build_member(raft, transport)
             if transport == "hawser":
                 groups.build_program(current, raft)
@@ -79,9 +81,11 @@ def programs_of(rafts: list[str], transport: str, earlier: str,
     def program(build: Build, raft: str) -> Program:
         return Program(build.prefix, build.member(raft, transport), transport)
 
-    return {raft: Programs(program(current, raft),
-                           program(with_release[raft], raft) if raft in with_release else None,
-                           card,
-                           groups.program_of(current, raft) if transport == "hawser" else None,
-                           own(raft), release is not None and _is_old(earlier))
-            for raft in rafts}
+    def programs(raft: str) -> Programs:
+        return Programs(program(current, raft),
+                        program(with_release[raft], raft) if raft in with_release else None, card,
+                        groups.program_of(current, raft) if transport == "hawser" else None,
+                        own(raft), release is not None and _is_old(earlier),
+                        programs(MEMBERS_FOR_MOVES[raft]) if raft in MEMBERS_FOR_MOVES else None)
+
+    return {raft: programs(raft) for raft in rafts}

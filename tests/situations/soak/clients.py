@@ -106,7 +106,12 @@ class Clients:
                               count / RECOVERY_COMMANDS_PER_S)
             self._allowed_at = max(self._allowed_at, now - 1) + seconds
             pause_s = self._allowed_at - now
-        self._ending.wait(pause_s)
+        self._wait(pause_s)
+
+    def _wait(self, seconds: float) -> bool:
+        """Waits, and then also for the end of a common pause. True if the clients must end."""
+        self._ending.wait(seconds)
+        return self._ending.wait(self._plan.pause_left_s(time.monotonic()))
 
     def _write(self, rng: random.Random) -> None:
         """Stays with a member until it fails, so that a deposed leader still gets commands."""
@@ -148,7 +153,7 @@ class Clients:
             self._service.record_success("write", begin)
 
         per_s = STEADY_PER_S
-        while not self._ending.wait(1 / per_s):
+        while not self._wait(1 / per_s):
             size, per_s = self._steady
             serials = self._commands.begin_sized(1, size)
             self._watcher.leader.send("write", size << SIZE_SHIFT | serials[0], 1, size, 1,
@@ -161,7 +166,7 @@ class Clients:
             self._service.record_success(request, begin)
 
         for turn in itertools.count():
-            if self._ending.wait(READ_PAUSE_S):
+            if self._wait(READ_PAUSE_S):
                 return
             members = self._members()
             members[turn % len(members)].send(request, on_success=partial(record, time.monotonic()))

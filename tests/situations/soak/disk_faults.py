@@ -8,7 +8,7 @@ from typing import Callable, ContextManager
 from driver import disks, member as members
 from driver.member import Member
 from soak.storm import Storm
-from waiting import Broken, Stalled
+from waiting import Broken
 
 # How long a member can go on after the fault, and spread what a lost write has done to its log.
 AFTERMATH_S = 1
@@ -47,11 +47,12 @@ def _check_end(storm: Storm, member: Member, log_begin: int) -> None:
     """A member that has withdrawn must shut down, and one that has ended must have said why."""
     assert member.process
     if WITHDRAWN in member.log.read_bytes()[log_begin:]:
+        storm.watcher.may_exit.add(member.process)
         member.process.input.close()
         try:
             member.process.popen.wait(members.SHUTDOWN_S)
         except subprocess.TimeoutExpired:
-            raise Stalled("shutdown", f"{member} does not shut down with a failed disk") from None
+            raise Broken(f"{member} does not shut down with a failed disk") from None
     if member.is_alive():
         return
     if not DISK_ERROR.search(member.log.read_bytes()[log_begin:]):

@@ -90,7 +90,7 @@ def _await_change(what: str, look: Callable[[], None]) -> None:
     try:
         until(what, look, CATCH_UP_S)
     except Late as late:
-        raise Stalled("lag", str(late)) from None
+        raise Stalled("change of members", str(late)) from None
 
 
 def replace_member(storm: Storm, rng: random.Random, seconds: float) -> None:

@@ -19,6 +19,7 @@ PATH_COMMAND_BYTES_MAX = 256 * KIB
 OLD_COMMAND_BYTES_MAX = 16 * KIB
 # How far a size can be from its power of two. Headers move the thresholds of the code that far.
 DISTANCE_MAX = 300
+LOAD_S = 1  # Between two pauses, with Raft.needs_pauses.
 
 # A cluster with small limits has each of these options with a probability of one half.
 SMALL_LIMITS = {
@@ -106,6 +107,13 @@ class Plan:
     def read_requests(self, transport: str) -> list[str]:
         has_lease = self.lease and (transport == "hawser" or self.raft.lease == "raft")
         return ["length"] * self.raft.has_reads + ["leased_length"] * has_lease
+
+    def pause_left_s(self, now: float) -> float:
+        """Returns the rest of a pause of all clients, which lasts for two slow round trips."""
+        if not (self.path and self.raft.needs_pauses):
+            return 0
+        pause_s = (self.path.round_trip_ms + self.path.queue_ms + 2 * self.path.jitter_ms) / 500
+        return max(0, pause_s - now % (LOAD_S + pause_s))
 
     def choose_size(self, rng: random.Random) -> int:
         """Returns the size of a command. Three of four sizes are close to a power of two."""

@@ -8,6 +8,7 @@ from typing import Hashable, Iterable, NamedTuple, Sequence
 from waiting import Stalled
 
 OUTAGE_S = 10
+LAG_S = 10
 # etcd and hashicorp/raft look for the end of a follower's valid log entry by entry, and send a
 # whole append for each step.
 CATCH_UP_S = 150

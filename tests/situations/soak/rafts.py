@@ -39,6 +39,8 @@ class Raft:
     has_storage: bool = False
     # True if a failed write can lose entries with the stock transport or an earlier release.
     needs_disk_guard: bool = False
+    # True if a leader commits only when a majority has its last entry, as in libraft 0.15.
+    needs_pauses: bool = False
 
 
 RAFTS = {raft.name: raft for raft in (
@@ -51,7 +53,7 @@ RAFTS = {raft.name: raft for raft in (
     Raft("etcd", stores_commands=True, shares_port=True, has_own_port=False, has_storage=True),
     Raft("libraft", bytes_min=8, bytes_step=8, merge_runs=("true", "false"),
          election_ms=(400, 1000), old_release_is_fragile=True, stock_resolves_names=False,
-         has_storage=True, needs_disk_guard=True),
+         has_storage=True, needs_disk_guard=True, needs_pauses=True),
     # An entry without data begins the term of a leader. Groups that sleep need evidence.
     Raft("raft-rs", bytes_min=1, merge_runs=("true", "false"), fast_election=("on", "direct"),
          has_reads=False, is_example=True),

@@ -25,6 +25,7 @@ class Programs:
     groups: Path | None = None  # The random test with many groups.
     own: Path | None = None  # The member program for the Raft's stock transport.
     earlier_is_old: bool = False  # See Plan.old_release.
+    for_moves: "Programs | None" = None  # Replaces these in a cluster with Plan.moves.
 
     def over_stock_transport(self) -> "Programs | None":
         if not self.own:

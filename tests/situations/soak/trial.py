@@ -16,12 +16,12 @@ from soak.clients import Clients
 from soak.commands import Commands
 from soak.memory import MemoryLimit, expect_metrics
 from soak.plan import MIB, STORMS, Plan
-from soak.progress import CatchUp, Position, Service
+from soak.progress import LAG_S, CatchUp, Position, Service
 from soak.site import Programs, Site
 from soak.snapshot_waits import SnapshotWaits
 from soak.storm import Storm
 from soak.watcher import STATUS_PAUSE_S, Watcher
-from waiting import Broken, Crashed, NotYet, Stalled
+from waiting import Broken, NotYet
 
 STORM_S = 22
 STORM_S_MIN = 5
@@ -122,11 +122,14 @@ class Trial:
             watcher.start_thread(partial(self._watch_memory, watcher, at_first.memory_mib))
         # A crash or a wrong history ends the trial at once, whatever that thread waits for.
         watcher.start_thread(go_through)
-        watcher.ending.wait()
-        if isinstance(watcher.failure, (Stalled, Crashed)):  # These can be excused.
-            self._note(str(watcher.failure))
-            metrics = operator_view.metrics_of(watcher.leader)
-            watcher.leader.log.with_suffix(".metrics").write_text(metrics, encoding="utf-8")
+        try:
+            watcher.ending.wait()
+            if watcher.failure:
+                self._note(str(watcher.failure))
+                metrics = operator_view.metrics_of(watcher.leader)
+                watcher.leader.log.with_suffix(".metrics").write_text(metrics, encoding="utf-8")
+            watcher.look_last()
+        finally:
             self._commands.check_agreed()
             self._commands.check_staleness()
             watcher.compare_fields()
@@ -162,7 +165,7 @@ class Trial:
             return {str(each): Position(watcher.applied.get(each, 0), each.host.received_bytes())
                     for each in self._cluster.members}
 
-        catch_up = CatchUp(self._outage_s, waiting.PATIENCE_S)
+        catch_up = CatchUp(LAG_S, waiting.PATIENCE_S)
         while not catch_up.is_done(positions(), time.monotonic()):
             watcher.ending.wait(STATUS_PAUSE_S)
             watcher.raise_failure()
@@ -211,6 +214,9 @@ class Trial:
             faults.drop_logs(self._cluster, 0)
         leaks.check(self._cluster, at_first._replace(memory_mib=at_first.memory_mib + kept_mib),
                     LEAK_PATIENCE_S)
+
+    def has_had_faults(self) -> bool:
+        return bool(self._watcher and self._watcher.faults)
 
     def crash_of_raft(self) -> str | None:
         """Returns the known fault of the Raft itself that has ended a member, if there is one."""

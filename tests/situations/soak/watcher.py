@@ -2,22 +2,27 @@
 
 import threading
 import time
+from contextlib import suppress
 from functools import partial
-from typing import Callable
+from typing import Callable, Iterable
 
-from driver.cluster import Cluster
+from driver.cluster import LONG_TIMEOUT_S, Cluster
 from driver.member import Member, Process
 from soak.commands import Commands
 from soak.fields import Fields
 from soak.progress import Disturbances
-from waiting import Broken, Crashed
+from waiting import Broken, Crashed, NotYet, Stalled
 
 STATUS_PAUSE_S = 0.2
 CLOSE_S = 3
+# A member that stops because of its disk has this code. A panic or an abort in Go has 2.
+DISK_EXIT_CODE = 1
+# A failure that can be excused must not hide a later one of these types.
+GRAVER = {Stalled: (Crashed, Broken), Crashed: (Broken,)}
 
 
 class Watcher:
-    """Knows the leader, and keeps the first failure that any thread has found. Thread-safe."""
+    """Knows the leader, and keeps the gravest failure that any thread has found. Thread-safe."""
 
     def __init__(self, cluster: Cluster, commands: Commands, history_pause_s: float) -> None:
         self.leader = cluster.leader()
@@ -33,17 +38,20 @@ class Watcher:
         self.failure: Exception | None = None
         self.ending = threading.Event()  # Is set at a failure, too.
         self.may_exit: set[Process] = set()
-        self.may_fail: set[Process] = set()  # These can end with an error, but not by a signal.
+        self.may_fail: set[Process] = set()  # These can end with DISK_EXIT_CODE.
         self._cluster = cluster
         self._commands = commands
         self._history_pause_s = history_pause_s
         self._term = 0
+        self._failing = threading.Lock()
         self._asked: set[tuple[Process, str]] = set()
         self._threads: list[threading.Thread] = []
         self.start_thread(self._run)
 
     def fail(self, failure: Exception) -> None:
-        self.failure = self.failure or failure
+        with self._failing:
+            if not self.failure or type(failure) in GRAVER.get(type(self.failure), ()):
+                self.failure = failure
         self.ending.set()
 
     def raise_failure(self) -> None:
@@ -80,9 +88,22 @@ class Watcher:
         process = member.process
         code = process.popen.poll() if process else None
         if code is not None and member.process is process:
-            is_excused = code >= 0 and process in self.may_fail
-            if not is_excused and (code != 0 or process not in self.may_exit):
+            if process not in {0: self.may_exit, DISK_EXIT_CODE: self.may_fail}.get(code, ()):
                 self.fail(Crashed(f"{member} has crashed, with the exit code {code}"))
+
+    def look_last(self) -> None:
+        """Compares what each member has applied since its last response, or checks its exit."""
+        for member in list(self._cluster.members):
+            with suppress(NotYet):
+                self._compare(member, member.request("history", timeout_s=LONG_TIMEOUT_S))
+            if not member.is_alive():
+                self.check_exit(member)
+
+    def _compare(self, member: Member, history: Iterable[int]) -> None:
+        try:
+            self._commands.compare(list(history))
+        except Broken as broken:
+            self.fail(Broken(f"{member}: {broken}"))
 
     def _run(self) -> None:
         compared_at = 0.0
@@ -112,10 +133,7 @@ class Watcher:
             return
         numbers = list(map(int, words[1:]))
         if request == "history":
-            try:
-                self._commands.compare(numbers)
-            except Broken as broken:
-                self.fail(Broken(f"{member}: {broken}"))
+            self._compare(member, numbers)
             return
         self.applied[member] = numbers[2]
         if numbers[0] and numbers[1] >= self._term:
