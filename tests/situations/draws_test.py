@@ -12,7 +12,7 @@ from draws.writers import Writers
 from measuring.contests import RAFTS
 
 HASHICORP = RAFTS["hashicorp"]
-STOCK = Run(per_s=100, p50_ms=10, elections=1)
+STOCK = Run(per_s=100, p50_ms=10, p99_ms=20, elections=1, event_s=1)
 FAILED = Run(failure="no leader")
 TIE = Pair(STOCK, STOCK)
 SLOW = Pair(STOCK._replace(per_s=50), STOCK)
@@ -28,7 +28,8 @@ class PlanTest(unittest.TestCase):
 
     def test_draws_cover_their_ranges(self):
         draws = [draw_of(HASHICORP, seed, {}) for seed in range(400)]
-        for name, low, high in (("round_trip_ms", 0.1, 150), ("mbit", 20, 1000), ("loss", 0, 0.01),
+        for name, low, high in (("round_trip_ms", 0.1, 150), ("mbit", 20, 10000),
+                                ("loss", 0, 0.01), ("outage_ms", 0, 600), ("late_ms", 0, 50),
                                 ("jitter_ms", 0, 30), ("flows", 0, 3), ("sync_ms", 0, 25)):
             values = [getattr(draw, name) for draw in draws]
             self.assertTrue(low <= min(values) <= 1.2 * low, name)
@@ -47,7 +48,8 @@ class PlanTest(unittest.TestCase):
         for seed in range(50):
             draw = draw_of(HASHICORP, seed, fixed)
             self.assertEqual((2, 0, 0), (draw.mbit, draw.flows, draw.loss))
-            self.assertEqual(draw_of(HASHICORP, seed, {}).round_trip_ms, draw.round_trip_ms)
+            free = draw_of(HASHICORP, seed, {"full_load": 0})
+            self.assertEqual(free.round_trip_ms, draw.round_trip_ms)
             self.assertLessEqual(draw.clients * draw.entry_bytes, 62500)
 
     def test_wrong_figures_are_refused(self):
@@ -62,17 +64,20 @@ class VerdictTest(unittest.TestCase):
 
     def test_each_loss_begins_behind_its_limit(self):
         for reason, name, limit, worse in (("rate", "per_s", 80, 79),
-                                           ("median", "p50_ms", 14, 14.1),
+                                           ("median", "p50_ms", 14, 14.1), ("p99", "p99_ms", 35, 36),
+                                           ("event", "event_s", 1.22, 1.24),
+                                           ("failed writes", "failed_writes", 0, 1),
                                            ("elections", "elections", 1, 2)):
             self.assertEqual([], Pair(STOCK._replace(**{name: limit}), STOCK).losses())
             self.assertEqual([reason], Pair(STOCK._replace(**{name: worse}), STOCK).losses())
 
-    def test_loss_repeats_if_most_repetitions_have_its_reason(self):
-        for pairs, repeated in (([SLOW], []), ([SLOW, SLOW, TIE], []), ([SLOW, SLOW, DEPOSED], []),
-                                ([SLOW, SLOW, SLOW], ["rate"]),
-                                ([SLOW, DEPOSED, TIE, DEPOSED], ["elections"])):
-            record = Record(Draw(1), pairs)
-            self.assertEqual((repeated, not repeated), (record.repeated_losses(), record.passes()))
+    def test_draw_is_lost_with_most_of_its_runs_for_any_reasons(self):
+        self.assertTrue(Record(Draw(1), 3 * [SLOW] + 4 * [TIE]).passes())
+        self.assertFalse(Record(Draw(1), 2 * [SLOW, DEPOSED] + 3 * [TIE]).passes())
+
+    def test_one_crash_or_one_failure_of_hawser_alone_loses_the_draw(self):
+        for pair in (Pair(FAILED, STOCK), Pair(FAILED._replace(has_crashed=True), FAILED)):
+            self.assertFalse(Record(Draw(1), [pair] + 6 * [TIE]).passes())
 
     def test_draw_in_which_hawser_always_fails_does_not_pass(self):
         for own in (STOCK, FAILED):
@@ -84,12 +89,12 @@ class VerdictTest(unittest.TestCase):
             [TIE], [SLOW, TIE, TIE], 3 * [DEPOSED], [Pair(STOCK, FAILED)], []))]
         lines = report.summary(records).splitlines()
         self.assertEqual(["2", "1", "0", "3"], [line.split()[1] for line in lines[2:6]])
-        self.assertIn("| 6 / 3 | elections 3 of 3 | elections |", lines[2])
+        self.assertIn("| 6 / 3 | 3 of 3 (elections 3) | 0 |", lines[2])
         self.assertEqual(lines[7:9], [
             "failed run: seed 3, stock: no leader",
-            "5 draws: 3 compared, 2 lost at least once, 1 with a loss that repeats"])
+            "5 draws: 3 compared, 2 lost at least once, 1 lost in most runs or by a failure"])
         stored = json.loads(json.dumps(report.as_json(records[2])))
-        self.assertEqual(["elections"], stored["repeated_losses"])
+        self.assertEqual((False, ["elections"]), (stored["passes"], stored["pairs"][0]["losses"]))
 
 
 class WritersTest(unittest.TestCase):
@@ -111,6 +116,16 @@ class WritersTest(unittest.TestCase):
             self.await_requests(new, 2)
         self.assertEqual((3, 2), (old.send.call_count, new.send.call_count))
         self.assertEqual([70, 80], writers.latencies_us(0, time.monotonic()))
+
+    def test_full_load_leaves_the_pace_to_the_member_and_keeps_its_pauses(self):
+        leader = mock.Mock()
+        writers = Writers(Draw(1, full_load=1, entry_bytes=8, clients=64), leader)
+        with writers.running():
+            self.await_requests(leader, 1)
+        self.assertEqual(("load", 100, 10 ** 9, 8, 64), leader.send.call_args.args)
+        with mock.patch("time.monotonic", return_value=10):
+            leader.send.call_args.kwargs["on_success"]([0, 1000000, 1000000, 4000000])
+        self.assertEqual([3, 5], [writers.longest_pause_s(6, end) for end in (11, 15)])
 
 
 if __name__ == "__main__":

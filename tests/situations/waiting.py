@@ -33,7 +33,8 @@ class NotYet(Exception):
     """A condition is not met, but can be met later. The text states what was seen instead."""
 
 
-def until(what: str, look: Callable[[], T], patience_s: float | None = None) -> T:
+def until(what: str, look: Callable[[], T], patience_s: float | None = None,
+          pause_s_max: float = 0.5) -> T:
     """Calls `look` until it does not raise NotYet, and returns its result. Prints long waits."""
     patience_s = patience_s or PATIENCE_S  # The soak changes the constant.
     begin = time.monotonic()
@@ -50,7 +51,7 @@ def until(what: str, look: Callable[[], T], patience_s: float | None = None) -> 
             if time.monotonic() - begin > patience_s:
                 raise Late(f"waited {patience_s} s for {what}{seen}") from None
         time.sleep(pause_s)
-        pause_s = min(pause_s * 1.3, 0.5)
+        pause_s = min(pause_s * 1.3, pause_s_max)
 
 
 def expect(condition: object, otherwise: str) -> None:

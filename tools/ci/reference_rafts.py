@@ -11,7 +11,6 @@ _RAFTS = {"hashicorp": "hashicorp/raft", "etcd": "etcd", "openraft": "openraft",
           "nuraft": "NuRaft", "libraft": "C-Raft"}
 _VARIANTS = {"own": "stock transport, default timers", "tuned": "stock transport, tuned timers",
              "fast": "Hawser, `fast_election=direct`"}
-_WORST_DRAWS = 2
 
 
 def _load_all(read: Read, kind: str, names: Iterable[str] = _RAFTS) -> dict[str, Stored]:
@@ -135,16 +134,19 @@ def pauses(read: Read) -> str:
 def draws(read: Read) -> str:
     def totals() -> Iterator[str]:
         for raft, result in results.items():
-            lines = re.findall(r"^\d+ (?:draws|pairs of runs): .*", result.text, re.MULTILINE)
+            lines = re.findall(r"^\d+ draws: .* at least once(?:, \d+ lost.*)?|^\d+ pairs of .*",
+                               result.text, re.MULTILINE)
+            if "p99 ms" not in result.tables[0][0]:
+                lines.append("These draws lack full load, late senders and outages over 300 ms, "
+                             "and were not judged by p99, failed writes or their event")
             yield f"- {raft}: {'. '.join(lines)}.\n"
 
-    def worst(rows: list[Row]) -> list[Row]:
-        return [row for rank, row in enumerate(rows) if rank < _WORST_DRAWS or row["repeats"]]
-
     results = _load_all(read, "draws")
-    titles = ("per s: Hawser / stock", "median ms", "elections", "lost", "draw")
+    titles = [title for title in ("per s: Hawser / stock", "median ms", "p99 ms", "event s",
+                                  "elections", "lost", "stock lost", "draw")
+              if all(title in result.tables[0][0] for result in results.values())]
     return "".join(totals()) + "\n" + table(
         ("Raft and seed", *titles),
         ([f"{raft}, {row['seed']}", *(row[title] for title in titles)]
-         for raft, result in results.items() for row in worst(result.tables[0]))
+         for raft, result in results.items() for row in result.tables[0] if row["lost"])
     ) + footer(*results.values())

@@ -1,15 +1,38 @@
 """The events of a draw. Each is prepared before the load begins, and happens during it."""
 
+import threading
 import time
+from contextlib import contextmanager
 from functools import partial
-from typing import Callable
+from typing import Callable, Iterator
 
-from draws.plan import Draw
+from draws.plan import JOINS, Draw
 from driver import drops
 from driver.cluster import Cluster
 from driver.member import Member
 from measuring import measurements
 from waiting import expect, until
+
+JOIN_POLL_S = 0.03
+LATE_RUNS_S = 0.005
+
+
+@contextmanager
+def late(member: Member, milliseconds: int) -> Iterator[None]:
+    """Stops a process again and again. Its kernel goes on sending what the sockets hold."""
+    def repeat() -> None:
+        while not ending.wait(LATE_RUNS_S):
+            member.set_frozen(True)
+            ending.wait(milliseconds / 1000)
+            member.set_frozen(False)
+
+    ending, thread = threading.Event(), threading.Thread(target=repeat)
+    thread.start()
+    try:
+        yield
+    finally:
+        ending.set()
+        thread.join()
 
 
 def _outage(member: Member, milliseconds: int) -> None:
@@ -24,7 +47,8 @@ def _join(cluster: Cluster, new: Member) -> None:
     until(f"the start of {new}", new.status)
     cluster.ask_leader("add", new.number, new.address)
     cluster.members.append(new)
-    until(f"the entries at {new}", lambda: expect(new.status().applied >= applied, "it is behind"))
+    until(f"the entries at {new}", lambda: expect(new.status().applied >= applied, "it is behind"),
+          pause_s_max=JOIN_POLL_S)
 
 
 def _renew_certificates(cluster: Cluster) -> None:
@@ -36,7 +60,7 @@ def prepare(draw: Draw, cluster: Cluster) -> Callable[[], None]:
     """Returns a function that causes the event, and returns at its end."""
     if draw.event == "snapshot":
         measurements.take_snapshot(cluster, cluster.leader(), draw.snapshot_mib)
-    if draw.event in ("member", "snapshot"):
+    if draw.event in JOINS:
         return partial(_join, cluster, cluster.new_member(cluster.new_host()))
     if draw.event == "certificates":
         return partial(_renew_certificates, cluster)

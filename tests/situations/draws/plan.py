@@ -10,7 +10,9 @@ from measuring.contests import MIB, Raft
 from soak.plan import KIB, log_uniform
 
 EVENTS = ("none", "leader_outage", "follower_outage", "member", "snapshot", "certificates")
-# With a higher load, several clusters on one machine would measure its CPUs.
+JOINS = ("member", "snapshot")
+FULL_LOAD_SHARE, LATE_SHARE = 0.2, 0.2
+# Without full_load, the clusters run at the same time, and a higher load would measure the CPUs.
 ENTRIES_PER_S_MAX, ENTRIES_PER_CLIENT_AND_S_MAX, BYTES_PER_S_MAX = 400, 100, 5 * MIB
 SNAPSHOT_MIB_MAX = 16
 # On a short path, timers and queues rather than the round trip decide what a lost packet costs.
@@ -27,6 +29,7 @@ Fixed = dict[str, Any]
 class Draw:
     """One scenario. docs/situations.md explains its figures."""
     seed: int
+    full_load: int = 0
     round_trip_ms: float = 0
     mbit: float = 0
     queue_ms: float = 0
@@ -36,6 +39,7 @@ class Draw:
     tcp: str = ""
     log: str = ""
     sync_ms: int = 0
+    late_ms: int = 0
     entry_bytes: int = 0
     clients: int = 0
     per_s: float = 0
@@ -61,11 +65,12 @@ class Draw:
     def turn_s(self) -> float:
         """Estimates the time from a request to its response, on the busy path."""
         queue_ms = self.queue_ms if self.flows else 0
-        return (self.round_trip_ms + self.jitter_ms + queue_ms + self.sync_ms) / 1000
+        return (self.round_trip_ms + self.jitter_ms + queue_ms + self.sync_ms + self.late_ms) / 1000
 
 
 TYPES: dict[str, Any] = {each.name: each.type for each in fields(Draw) if each.name != "seed"}
-CHOICES = {"tcp": ("cubic", "bbr"), "log": ("memory", "disk"), "tls": (0, 1), "event": EVENTS}
+CHOICES = {"tcp": ("cubic", "bbr"), "log": ("memory", "disk"), "tls": (0, 1), "event": EVENTS,
+           "full_load": (0, 1)}
 POSITIVE = ("mbit", "queue_ms", "entry_bytes", "clients", "per_s", "seconds")
 SHARE = "a share, such as 0.01 for 1%"
 
@@ -94,6 +99,8 @@ def parse(raft: Raft, texts: list[str]) -> Fixed:
         raise ValueError("sync_ms needs a log on disk, and is not available for etcd")
     if fixed.get("event") == "certificates" and fixed.get("tls") == 0:
         raise ValueError("the event certificates needs TLS")
+    if fixed.get("full_load") and "per_s" in fixed:
+        raise ValueError("full_load has no limit per_s")
     return fixed
 
 
@@ -112,6 +119,15 @@ class _Dice:
             self.draw = replace(self.draw, **{name: rounded})
 
 
+def _roll_data_center(dice: _Dice) -> None:
+    dice.roll("round_trip_ms", lambda rng: log_uniform(rng, 0.1, 1))
+    dice.roll("mbit", lambda rng: rng.choice((1000, 10000)))
+    dice.roll("queue_ms", lambda rng: log_uniform(rng, 1, 10))
+    # The members keep each entry in memory.
+    dice.roll("entry_bytes", lambda rng: rng.choice((128, KIB, 4 * KIB)))
+    dice.roll("clients", lambda rng: rng.choice((1, 16, 64, 256)))
+
+
 def _roll_network(dice: _Dice) -> None:
     dice.roll("round_trip_ms", lambda rng: log_uniform(rng, 0.1, 10) if rng.random() < 0.4
               else rng.uniform(10, 150))
@@ -122,7 +138,6 @@ def _roll_network(dice: _Dice) -> None:
               * min(round_trip_ms, 30))
     dice.roll("loss", lambda rng: rng.choice((0, 0, log_uniform(rng, 0.0005, 0.01))))
     dice.roll("flows", lambda rng: rng.choice((0, 0, 0, 1, 1, 3)))
-    dice.roll("tcp", lambda rng: rng.choice(CHOICES["tcp"]))
 
 
 def _roll_disk(dice: _Dice, raft: Raft) -> None:
@@ -147,12 +162,14 @@ def _roll_workload(dice: _Dice) -> None:
 def _roll_event(dice: _Dice, raft: Raft) -> None:
     can_renew = raft.renews_connections and dice.fixed.get("tls") != 0
     events = [each for each in EVENTS if each != "certificates" or can_renew]
+    if dice.draw.full_load:  # The faster transport would have a longer log to copy.
+        events = [each for each in events if each not in JOINS]
     dice.roll("event", lambda rng: rng.choice(["none", *events]))
     event = dice.draw.event
     dice.roll("tls", lambda rng: event == "certificates"
               or (raft.own_has_tls and rng.random() < 0.25))
     if event.endswith("outage"):
-        dice.roll("outage_ms", lambda rng: rng.uniform(50, 300))
+        dice.roll("outage_ms", lambda rng: rng.uniform(50, 600))
     if event == "snapshot":
         dice.roll("snapshot_mib", lambda _: min(SNAPSHOT_S * dice.draw.capacity() / MIB,
                                                 SNAPSHOT_MIB_MAX))
@@ -161,12 +178,20 @@ def _roll_event(dice: _Dice, raft: Raft) -> None:
 def draw_of(raft: Raft, seed: int, fixed: Fixed) -> Draw:
     """Returns the scenario of a seed, with a workload that suits the figures in `fixed`."""
     dice = _Dice(raft, seed, fixed)
-    _roll_network(dice)
+    if not fixed.keys() & {"round_trip_ms", "mbit", "entry_bytes", "per_s"}:
+        dice.roll("full_load", lambda rng: rng.random() < FULL_LOAD_SHARE
+                  and dice.draw.event not in JOINS)
+    dice.roll("tcp", lambda rng: rng.choice(CHOICES["tcp"]))
+    if dice.draw.full_load:
+        _roll_data_center(dice)
+    else:
+        _roll_network(dice)
+        _roll_workload(dice)
+        dice.roll("late_ms", lambda rng: rng.uniform(5, 51) if rng.random() < LATE_SHARE else 0)
     _roll_disk(dice, raft)
-    _roll_workload(dice)
     _roll_event(dice, raft)
     draw = dice.draw
     shortest = SECONDS_MIN if draw.event == "none" else EVENT_SECONDS_MIN
-    turn_s = max(draw.turn_s(), 1 / draw.per_s)
+    turn_s = max(draw.turn_s(), 1 / (draw.per_s or math.inf))
     dice.roll("seconds", lambda _: min(max(ROUND_TRIPS * turn_s, shortest), SECONDS_MAX))
     return dice.draw

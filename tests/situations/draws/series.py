@@ -1,10 +1,11 @@
-"""Runs both transports of each draw at the same time, and repeats the draws that Hawser loses."""
+"""Runs both transports of each draw, and repeats the draws that Hawser loses."""
 
 import subprocess
 import sys
 import threading
 from contextlib import redirect_stdout
 from functools import partial
+from multiprocessing.synchronize import Lock
 from pathlib import Path
 from typing import Iterator
 
@@ -15,10 +16,10 @@ from draws.verdict import Pair, Record, Run
 from driver import emulated_path, side_by_side
 from driver.member import Program, Unsupported
 from measuring.contests import Raft
-from waiting import Broken, NotYet
+from waiting import Broken, Crashed, NotYet
 
 PATIENCE_S = 25  # For each step of a run, such as the first election, or the end of an event.
-PARTNER_PATIENCE_S = 120
+REPEATS = 6
 
 
 class Series:
@@ -36,20 +37,24 @@ class Series:
         emulated_path.program()  # All processes inherit it.
         records = [Record(draw) for draw in draws]
         with redirect_stdout(sys.stderr):
-            self._add_pairs(records)
-            if not self.is_interrupted:
-                self._add_pairs(repeats * [each for each in records if each.needs_repetition()])
+            for full_load, at_a_time in ((0, self._jobs), (1, 1)):
+                chosen = [each for each in records if each.draw.full_load == full_load]
+                self._add_pairs(chosen, at_a_time)
+                self._add_pairs(repeats * list(filter(Record.needs_repetition, chosen)), at_a_time)
         return records
 
-    def _add_pairs(self, records: list[Record]) -> None:
+    def _add_pairs(self, records: list[Record], at_a_time: int) -> None:
+        if self.is_interrupted:
+            return
         jobs: dict[str, side_by_side.Job[Run]] = {}
         pairs: dict[str, tuple[Record, list[str]]] = {}  # By the name of each of their jobs.
         runs: dict[str, Run] = {}
         for number, record in enumerate(records):
-            start = side_by_side.FORK.Barrier(2, timeout=PARTNER_PATIENCE_S)
+            start = side_by_side.FORK.Barrier(2, timeout=trial.PARTNER_PATIENCE_S)
+            turn = side_by_side.FORK.Lock()
             names = [f"{number} {program.transport}" for program in self._programs]
             for name, program in zip(names, self._programs):
-                jobs[name] = partial(self._run_one, record.draw, program, start)
+                jobs[name] = partial(self._run_one, record.draw, program, start, turn)
                 pairs[name] = (record, names)
 
         def on_result(name: str, run: Run) -> None:
@@ -59,18 +64,19 @@ class Series:
                 record.pairs.append(Pair(*(runs[each] for each in names)))
                 print(report.progress(record), flush=True)
 
-        unfinished = side_by_side.run(jobs, 2 * self._jobs, 0, on_result)
+        unfinished = side_by_side.run(jobs, 2 * at_a_time, 0, on_result)
         self.is_interrupted = side_by_side.was_interrupted()
         for name in unfinished:
             if name not in runs and not self.is_interrupted:
                 on_result(name, Run(failure="the driver has ended without a result"))
 
-    def _run_one(self, draw: Draw, program: Program, start: threading.Barrier) -> Iterator[Run]:
+    def _run_one(self, draw: Draw, program: Program, start: threading.Barrier,
+                 turn: Lock) -> Iterator[Run]:
         waiting.PATIENCE_S = PATIENCE_S
         try:
-            run = trial.run(self._raft, draw, program, self._directory, start)
+            run = trial.run(self._raft, draw, program, self._directory, start, turn)
         except (Broken, NotYet, Unsupported, OSError, subprocess.CalledProcessError) as error:
-            run = Run(failure=str(error) or repr(error))
+            run = Run(failure=str(error) or repr(error), has_crashed=isinstance(error, Crashed))
         finally:
             start.abort()
         yield run

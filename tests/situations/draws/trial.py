@@ -7,12 +7,13 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import replace
+from multiprocessing.synchronize import Lock
 from pathlib import Path
 from typing import Callable, Iterator
 
 from checks import operator_view
 from draws import events
-from draws.plan import Draw
+from draws.plan import JOINS, Draw
 from draws.verdict import Run
 from draws.writers import Writers
 from driver import competing_flow, emulated_path, faults
@@ -30,6 +31,8 @@ ELECTION_MS = 1000
 WARM_UP_S, WARM_UP_TURNS, WARM_UP_S_MAX = 0.4, 10, 2
 EVENT_SHARE = 0.15  # The part of the measurement before the event.
 LEADER_POLL_S = 0.2
+PARTNER_PATIENCE_S = 120
+REPORT_S = 0.3  # A member reports a commit only with the last one of its request.
 
 
 @contextmanager
@@ -81,7 +84,7 @@ def _measure(draw: Draw, cluster: Cluster, writers: Writers, event: Callable[[],
         time.sleep(EVENT_SHARE * draw.seconds)
         started = time.monotonic()
         event()
-        return 0 if draw.event == "none" else time.monotonic() - started
+        return time.monotonic() - started
 
     term = _term(cluster)
     warm_up_s = min(WARM_UP_S + WARM_UP_TURNS * draw.turn_s(), WARM_UP_S_MAX)
@@ -89,26 +92,35 @@ def _measure(draw: Draw, cluster: Cluster, writers: Writers, event: Callable[[],
     with ThreadPoolExecutor(1) as pool, writers.running():
         _keep_writing(cluster, writers, time.monotonic() + warm_up_s)
         begin, before = time.monotonic(), _cpu_ticks()
-        event_s = pool.submit(timed_event)
-        _keep_writing(cluster, writers, begin + draw.seconds)
+        happening = pool.submit(timed_event)
+        end = begin + draw.seconds
+        _keep_writing(cluster, writers, end + REPORT_S)
         idle, total = (now - then for now, then in zip(_cpu_ticks(), before))
     cluster.leader()  # An election that is under way counts.
-    latencies_us = writers.latencies_us(begin, begin + draw.seconds)
+    event_s = happening.result()
+    if draw.event not in JOINS:
+        event_s = 0 if draw.event == "none" else writers.longest_pause_s(begin, end)
+    latencies_us = writers.latencies_us(begin, end)
     expect(latencies_us, f"nothing was committed in {draw.seconds:g} s")
     return Run(len(latencies_us) / draw.seconds, quantile(latencies_us, 0.5) / 1000,
                quantile(latencies_us, 0.99) / 1000, _term(cluster) - term, writers.failures,
-               event_s.result(), 1 - idle / max(total, 1))
+               event_s, 1 - idle / max(total, 1))
 
 
 def run(raft: Raft, draw: Draw, program: Program, directory: Path,
-        start: threading.Barrier) -> Run:
+        start: threading.Barrier, turn: Lock) -> Run:
     """Measures from the time at which the other transport has also reached `start`, or failed."""
     with _cluster(raft, draw, program, directory) as cluster, ExitStack() as stack:
         cluster.settle()
         event = events.prepare(draw, cluster)
         with suppress(threading.BrokenBarrierError):
             start.wait()
+        if draw.full_load:  # Otherwise, the transport with more threads would get more CPU time.
+            expect(turn.acquire(timeout=PARTNER_PATIENCE_S + draw.seconds), "the other run hangs")
+            stack.callback(turn.release)
         leader = cluster.leader()
+        if draw.late_ms:
+            stack.enter_context(events.late(leader, draw.late_ms))
         if draw.flows:
             stack.enter_context(competing_flow.leaving(faults.namespace(leader), draw.flows))
         result = _measure(draw, cluster, Writers(draw, leader), event)

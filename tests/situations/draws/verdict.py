@@ -1,4 +1,4 @@
-"""Decides whether Hawser has lost a draw, and whether that loss repeats."""
+"""Decides whether Hawser has lost a draw."""
 
 import math
 from collections import Counter
@@ -8,7 +8,9 @@ from typing import NamedTuple
 from draws.plan import Draw
 
 RATE_SHARE_MIN = 0.8
-MEDIAN_FACTOR_MAX, MEDIAN_ALLOWANCE_MS = 1.3, 1
+# By the reason of a loss: a figure of Run, and the factor and the allowance that give its limit.
+LIMITS = {"median": ("p50_ms", 1.3, 1), "p99": ("p99_ms", 1.5, 5), "event": ("event_s", 1.2, 0.03),
+          "failed writes": ("failed_writes", 1.3, 0), "elections": ("elections", 1, 0)}
 
 
 class Run(NamedTuple):
@@ -18,13 +20,14 @@ class Run(NamedTuple):
     p99_ms: float = 0
     elections: int = 0  # The number of new terms.
     failed_writes: int = 0
-    event_s: float = 0
+    event_s: float = 0  # Until a new member has caught up, or else the longest pause of commits.
     busy: float = 0  # The share of the machine's CPU time that was in use.
     failure: str = ""
+    has_crashed: bool = False
 
 
 class Pair(NamedTuple):
-    """The simultaneous runs of one draw."""
+    """The runs of both transports."""
     hawser: Run
     own: Run
 
@@ -35,19 +38,13 @@ class Pair(NamedTuple):
         """Returns the reasons for which Hawser has lost."""
         hawser, own = self
         if not self.has_figures():
-            return [] if own.failure else ["failure"]
-        is_lost = {"rate": hawser.per_s < RATE_SHARE_MIN * own.per_s,
-                   "median": hawser.p50_ms > MEDIAN_FACTOR_MAX * own.p50_ms + MEDIAN_ALLOWANCE_MS,
-                   "elections": hawser.elections > own.elections}
-        return [reason for reason, is_met in is_lost.items() if is_met]
+            return ["failure"] if hawser.has_crashed or not own.failure else []
+        return ["rate"] * (hawser.per_s < RATE_SHARE_MIN * own.per_s) + [
+            reason for reason, (figure, factor, allowance) in LIMITS.items()
+            if getattr(hawser, figure) > factor * getattr(own, figure) + allowance]
 
-    def distance(self) -> float:
-        """Returns how close Hawser's rate or median is to a loss, which begins above 1."""
-        hawser, own = self
-        if not self.has_figures():
-            return math.inf if self.losses() else 0
-        return max(RATE_SHARE_MIN * own.per_s / hawser.per_s,
-                   hawser.p50_ms / (MEDIAN_FACTOR_MAX * own.p50_ms + MEDIAN_ALLOWANCE_MS))
+    def badness(self) -> tuple[int, float]:
+        return len(self.losses()), self.hawser.p50_ms / (self.own.p50_ms or math.inf)
 
 
 @dataclass
@@ -62,20 +59,17 @@ class Record:
     def losses(self) -> Counter[str]:
         return Counter(reason for pair in self.pairs for reason in pair.losses())
 
-    def repeated_losses(self) -> list[str]:
-        """Returns the reasons that most repetitions have. The first pair has chosen the draw."""
-        repetitions = Record(self.draw, self.pairs[1:])
-        return [reason for reason, count in repetitions.losses().items()
-                if 2 * count > len(repetitions.pairs)]
+    def lost_runs(self) -> int:
+        return sum(bool(pair.losses()) for pair in self.pairs)
 
     def passes(self) -> bool:
-        """True if Hawser has completed a run, and no loss repeats."""
-        return any(not pair.hawser.failure for pair in self.pairs) and not self.repeated_losses()
+        """True if Hawser has completed a run, never failed alone, and lost at most half of them."""
+        return (any(not pair.hawser.failure for pair in self.pairs) and not self.losses()["failure"]
+                and 2 * self.lost_runs() <= sum(map(Pair.has_figures, self.pairs)))
 
     def typical_pair(self) -> Pair:
-        """Returns the pair with the median distance, or the worse of two."""
-        return sorted(self.pairs, key=Pair.distance)[len(self.pairs) // 2]
+        """Returns the median pair, or the worse of two."""
+        return sorted(self.pairs, key=Pair.badness)[len(self.pairs) // 2]
 
-    def badness(self) -> tuple[bool, float, float]:
-        lost_share = sum(bool(pair.losses()) for pair in self.pairs) / len(self.pairs)
-        return not self.passes(), lost_share, self.typical_pair().distance()
+    def badness(self) -> tuple[bool, float, tuple[int, float]]:
+        return not self.passes(), self.lost_runs() / len(self.pairs), self.typical_pair().badness()
