@@ -108,8 +108,8 @@ def add_draw_arguments(parser: argparse.ArgumentParser) -> None:
                        help=f"do not draw these figures: {', '.join(plan.TYPES)}")
     group.add_argument("--jobs", type=int, default=1, metavar="N",
                        help="how many draws run at a time (default: 1)")
-    group.add_argument("--repeats", type=int, default=2, metavar="N",
-                       help="further runs of a draw that Hawser loses (default: 2)")
+    group.add_argument("--repeats", type=int, default=series.REPEATS, metavar="N",
+                       help="further runs of a draw that Hawser loses (default: %(default)s)")
 
 
 def check_draw_arguments(parser: argparse.ArgumentParser, arguments: argparse.Namespace) -> None:
