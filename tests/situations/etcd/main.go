@@ -69,7 +69,7 @@ func urlOf(address string) string {
 
 func peerSecurity() map[string]any {
 	if tlsDirectory == "" {
-		return nil
+		return map[string]any{}
 	}
 	return map[string]any{
 		"trusted-ca-file":  tlsFile("ca"),
