@@ -110,13 +110,17 @@ def _measure(draw: Draw, cluster: Cluster, writers: Writers, event: Callable[[],
 def run(raft: Raft, draw: Draw, program: Program, directory: Path,
         start: threading.Barrier, turn: Lock) -> Run:
     """Measures from the time at which the other transport has also reached `start`, or failed."""
+    def await_partner() -> None:
+        with suppress(threading.BrokenBarrierError):
+            start.wait()
+
     with _cluster(raft, draw, program, directory) as cluster, ExitStack() as stack:
         cluster.settle()
         event = events.prepare(draw, cluster)
-        with suppress(threading.BrokenBarrierError):
-            start.wait()
+        await_partner()
         if draw.full_load:  # Otherwise, the transport with more threads would get more CPU time.
             expect(turn.acquire(timeout=PARTNER_PATIENCE_S + draw.seconds), "the other run hangs")
+            stack.callback(await_partner)  # The start of the next cluster would disturb its turn.
             stack.callback(turn.release)
         leader = cluster.leader()
         if draw.late_ms:
