@@ -64,7 +64,8 @@ class VerdictTest(unittest.TestCase):
 
     def test_each_loss_begins_behind_its_limit(self):
         for reason, name, limit, worse in (("rate", "per_s", 80, 79),
-                                           ("median", "p50_ms", 14, 14.1), ("p99", "p99_ms", 35, 36),
+                                           ("median", "p50_ms", 14, 14.1),
+                                           ("p99", "p99_ms", 35, 36),
                                            ("event", "event_s", 1.22, 1.24),
                                            ("failed writes", "failed_writes", 0, 1),
                                            ("elections", "elections", 1, 2)):
