@@ -33,8 +33,9 @@ class Spinner {
         inbox_(inbox),
         clock_(clock) {}
 
-  // Lets Options::spin_us begin at the time of the turn.
+  // Lets Options::spin_us, and the time until the next yield, begin at the time of the turn.
   void Restart() {
+    yields_.OnWork(core_->turn()->now_ns());
     if (spin_ns_ > 0) until_ns_ = core_->turn()->now_ns() + spin_ns_;
   }
 
@@ -51,10 +52,7 @@ class Spinner {
     const bool polls_sockets = now_ns < until_ns && core_->HasPeerOnGrpc();
     for (; now_ns < until_ns; now_ns = clock_->NowNs()) {
       const int events = polls_sockets ? links_->Poll(kNoWait) : links_->PollMemory(now_ns);
-      if (events > 0 || inbox_->InboxWaits()) {
-        yields_.OnWork(now_ns);
-        return events;
-      }
+      if (events > 0 || inbox_->InboxWaits()) return events;
       // Wake must end only one turn, so its event is taken.
       if (now_ns < deadline_ns && links_->woken()) return links_->Poll(kNoWait);
       if (yields_.ShouldYield(now_ns)) Yield();

@@ -24,7 +24,7 @@ class YieldPolicy {
     return HasSpareCore(now_ns) && (now_ns < shared_until_ns_ || now_ns >= next_yield_ns_);
   }
 
-  // Must be called when a poll has found work.
+  // Must be called when the loop has sent or received something.
   void OnWork(int64_t now_ns) { next_yield_ns_ = now_ns + kAloneNs; }
 
   void OnYield(int64_t begin_ns, int64_t end_ns) {
@@ -39,8 +39,9 @@ class YieldPolicy {
  private:
   // A shorter yield has found no other thread.
   static constexpr int64_t kSwitchNs = 3000;
-  // The time between two yields while they find no other thread.
-  static constexpr int64_t kAloneNs = 5000;
+  // How long the loop polls before a yield while yields find no other thread. A quick round trip
+  // then needs no system call.
+  static constexpr int64_t kAloneNs = 20000;
   // A yield of this length has lost a time slice.
   static constexpr int64_t kSliceNs = kMs;
   // Lost slices may take one part of the time in kPauseFactor, and kFreeLossNs at once.

@@ -296,14 +296,13 @@ int RdmaLink::Poll(bool is_announced) {
 
 ABSL_ATTRIBUTE_NOINLINE int RdmaLink::HandleCompletions(bool is_announced) {
   if (!is_announced) provider_->BeforeEvents();
-  const int64_t now_ns = provider_->events_ns();
-  provider_->OnCompletions(now_ns);
+  provider_->OnCompletions(provider_->events_ns());
   // A slow handler must not keep the loop from the sockets, whose peers wait for a PONG.
-  const int64_t end_ns = now_ns + kPollNs;
+  const int64_t end_ns = fetched_ > 1 ? verbs_->NowNs() + kPollNs : kNever;
   int total = 0;
   do {
     while (next_completion_ < fetched_) {
-      if (total > 0 && !failed_ && provider_->events_ns() >= end_ns) return total;
+      if (total > 0 && !failed_ && verbs_->NowNs() >= end_ns) return total;
       OnCompletion(completions_[next_completion_++]);
       ++total;
     }

@@ -22,7 +22,7 @@ void PauseCosts(bool inside) { CountCosts(!inside); }
 
 class RdmaGatherTest : public ::testing::Test {
  protected:
-  RdmaGatherTest() : memory_(100000, 'm') { UseSlotsOf(32768); }
+  RdmaGatherTest() : memory_(100000, 'm') { UseSlotsOf(16384); }
   // Replaces the nodes.
   void UseSlotsOf(uint32_t bytes) {
     nodes_ = std::make_unique<RdmaNodes>(/*wires=*/1, FakeFabricOptions(), RdmaSecurity::kUnset,

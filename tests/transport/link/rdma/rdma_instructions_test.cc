@@ -122,8 +122,8 @@ TEST_F(RdmaInstructionsTest, AppendOf64BytesStaysWithinInstructionLimit) {
                 together, counts.accept, counts.send, counts.receive);
     if (together == 1) continue;
     EXPECT_LE(counts.accept, 430);
-    EXPECT_LE(counts.send, 55);
-    EXPECT_LE(counts.receive, 220);
+    EXPECT_LE(counts.send, 57);
+    EXPECT_LE(counts.receive, 233);
   }
 }
 
