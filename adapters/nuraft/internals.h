@@ -26,6 +26,11 @@ class NuRaftInternals {
   // True if raft_server::shutdown was called. Does not need the lock.
   static bool HasEnded(const ::nuraft::raft_server& server) { return server.*&Access::stopping_; }
 
+  // Makes the server refuse requests, as raft_server::shutdown does. Does not need the lock.
+  static void MarkEnded(::nuraft::raft_server* server) {
+    (server->*&Access::stopping_).store(true);
+  }
+
   static ::nuraft::context& ContextOf(::nuraft::raft_server* server) {
     return *(server->*&Access::ctx_);
   }
@@ -38,11 +43,13 @@ class NuRaftInternals {
   // Does the work of NuRaft's thread for commits once. Returns false if entries are left, as while
   // another thread creates a snapshot. The caller must not hold the lock.
   static bool Commit(::nuraft::raft_server* server) {
-    (server->*&Access::commit_in_bg_exec)(/*timeout_ms=*/0);
+    // While a snapshot is installed, the call would report its index as applied.
+    const auto& is_paused = server->*&Access::sm_commit_paused_;
+    if (!is_paused) (server->*&Access::commit_in_bg_exec)(/*timeout_ms=*/0);
     Access::ReportAppliedByPeers<Access>(server, /*preferred=*/0);
     const uint64_t applied = server->get_committed_log_idx();
     return applied >= server->get_target_committed_log_idx() ||
-           applied >= server->get_last_log_idx() || server->*&Access::sm_commit_paused_;
+           applied >= server->get_last_log_idx() || is_paused;
   }
 
   // Returns the term of an entry, which can be the last one of the snapshot.

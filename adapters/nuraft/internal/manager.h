@@ -11,7 +11,6 @@
 #include <map>
 #include <memory>
 #include <mutex>
-#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "adapters/nuraft/internal/loop.h"
@@ -41,8 +40,11 @@ class NuRaftManager final : public ::nuraft::global_mgr,
     const std::shared_ptr<Server> found = Find(server);
     if (found == nullptr) return LiveAsLongAs(server);  // The server may never have started.
     found->open = false;
-    for (std::recursive_mutex& running : found->running) {
-      const std::lock_guard<std::recursive_mutex> ended(running);
+    // While the server accepts entries, the commits of a state machine that lags would never end.
+    NuRaftInternals::MarkEnded(server);
+    for (const NuRaftLoop::Kind kind : {NuRaftLoop::kRaft, NuRaftLoop::kCommits}) {
+      const std::lock_guard<std::recursive_mutex> ended(found->running[kind]);
+      const std::lock_guard<std::mutex> enqueued(found->enqueuing[kind]);
     }
     const std::lock_guard<std::mutex> lock(mu_);
     servers_.erase(server);
@@ -62,6 +64,8 @@ class NuRaftManager final : public ::nuraft::global_mgr,
     ::nuraft::raft_server* const raft;  // Valid while `open` is true.
     std::atomic<bool> open{true};
     std::atomic<bool> requested[NuRaftLoop::kKinds] = {};
+    std::mutex
+        enqueuing[NuRaftLoop::kKinds];  // Keeps the server open while a thread uses the loop.
     std::recursive_mutex running[NuRaftLoop::kKinds];  // The work itself can close the server.
   };
 
@@ -86,9 +90,11 @@ class NuRaftManager final : public ::nuraft::global_mgr,
     return found == servers_.end() ? nullptr : found->second;
   }
 
-  void Request(std::shared_ptr<Server> server, NuRaftLoop::Kind kind) {
+  void Request(const std::shared_ptr<Server>& server, NuRaftLoop::Kind kind) {
     if (server == nullptr || server->requested[kind].exchange(true)) return;
-    loop_.EnqueueUnlessStopped(kind, [this, server = std::move(server), kind] {
+    const std::lock_guard<std::mutex> enqueuing(server->enqueuing[kind]);
+    if (!server->open) return;
+    loop_.EnqueueUnlessStopped(kind, [this, server, kind] {
       const std::lock_guard<std::recursive_mutex> lock(server->running[kind]);
       if (!server->open || NuRaftInternals::HasEnded(*server->raft)) return;
       server->requested[kind] = false;

@@ -89,6 +89,22 @@ TEST_F(NuRaftManagerTest, ShutdownWaitsForTheRunningCommit) {
   EXPECT_EQ(machine(1).numbers().size(), 1u);
 }
 
+TEST_F(NuRaftManagerTest, ShutdownEndsAlthoughWritesOutrunTheMachine) {
+  Start();
+  std::atomic<bool> writes{true};
+  std::atomic<int> applied{0};
+  // Each commit of the follower causes two further writes.
+  machine(3).before_commit = [&] {
+    ++applied;
+    for (int i = 0; i < 2 && writes; ++i) Write(i);
+  };
+  ASSERT_TRUE(Write(0));
+  EXPECT_TRUE(Until([&] { return applied > 20; }));
+  const auto ended = std::async(std::launch::async, [this] { raft(3).shutdown(); });
+  EXPECT_EQ(ended.wait_for(std::chrono::seconds(30)), std::future_status::ready);
+  writes = false;
+}
+
 template <typename Server>
 using Pauses = decltype(&Server::pause_state_machine_execution);
 
