@@ -15,6 +15,9 @@ const (
 	busyLookInterval = 100 * time.Microsecond
 )
 
+// emptyGoschedMax is the longest time of a Gosched that has found no other goroutine.
+const emptyGoschedMax = 3 * time.Microsecond
+
 // yielder lets the program's goroutines run between the turns of an event loop that polls.
 //
 // Go's runtime looks at sockets only when a processor has no goroutine to run, or every 10 ms. After
@@ -24,7 +27,6 @@ type yielder struct {
 	descriptor syscall.RawConn
 	wake       func(uintptr) bool // The method wakeOnce, which would be allocated for each use.
 	hasWritten bool
-	hadRecords bool      // True if the last turn had records.
 	start      time.Time // The following times count from here.
 	idleSince  time.Duration
 	lastLook   time.Duration
@@ -49,23 +51,33 @@ func (y *yielder) close() { y.file.Close() }
 
 // yield returns when the goroutines that are ready have had a chance to run.
 func (y *yielder) yield(hadRecords bool) {
-	y.hasWritten = false
-	if !y.isLookDue(time.Since(y.start), hadRecords) || y.descriptor.Read(y.wake) != nil {
-		runtime.Gosched()
+	before := time.Since(y.start)
+	runtime.Gosched()
+	if y.isLookDue(before, time.Since(y.start), hadRecords) {
+		y.look()
 	}
 }
 
-func (y *yielder) isLookDue(now time.Duration, hadRecords bool) bool {
-	// The goroutines that handle records run until the next turn, so idle time begins after that.
-	if hadRecords || y.hadRecords {
+// isLookDue takes the times before and after Gosched.
+func (y *yielder) isLookDue(before, now time.Duration, hadRecords bool) bool {
+	if hadRecords {
 		y.idleSince = now
 	}
-	y.hadRecords = hadRecords
+	// While other goroutines keep the processor busy, the loop itself would wait for those 10 ms.
+	if now-before > emptyGoschedMax {
+		return false
+	}
 	if now-y.idleSince < idleLookInterval && now-y.lastLook < busyLookInterval {
 		return false
 	}
 	y.idleSince, y.lastLook = now, now
 	return true
+}
+
+// look returns when the runtime has looked at all descriptors.
+func (y *yielder) look() {
+	y.hasWritten = false
+	_ = y.descriptor.Read(y.wake) // After an error, the loop goes on without the look.
 }
 
 // wakeOnce makes the descriptor readable, and returns false until the runtime has noticed that.

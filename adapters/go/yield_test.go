@@ -10,13 +10,20 @@ func TestSocketsAreServedEvenIfEachTurnHasRecords(t *testing.T) {
 		var y yielder
 		looks := 0
 		for now := time.Microsecond; now <= time.Millisecond; now += time.Microsecond {
-			if y.isLookDue(now, hasRecords) {
+			if y.isLookDue(now, now, hasRecords) {
 				looks++
 			}
 		}
 		if looks != want {
 			t.Errorf("records %v: %d looks in a millisecond, want %d", hasRecords, looks, want)
 		}
+	}
+}
+
+func TestLoopDoesNotWaitBehindBusyGoroutines(t *testing.T) {
+	var y yielder
+	if y.isLookDue(time.Second, time.Second+20*time.Microsecond, false) {
+		t.Error("a look follows a Gosched in which other goroutines have run")
 	}
 }
 
@@ -35,8 +42,7 @@ func TestEachLookReturnsThroughTheRuntimesPoller(t *testing.T) {
 		return y.wakeOnce(fd)
 	}
 	for i := 0; i < 100; i++ {
-		y.lastLook = -time.Second
-		y.yield(true)
+		y.look()
 	}
 	if calls != 200 {
 		t.Errorf("%d calls for 100 looks, want one before and one after each wait", calls)
