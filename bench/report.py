@@ -62,7 +62,7 @@ def latency_table(cases, reference):
             f"{short(low['p50_us'])}–{short(high['p50_us'])}", short(median["p90_us"]),
             short(median["p99_us"]), short(median["p999_us"]), short(high["max_us"]),
             f"{median['entries_per_second']:.0f}", f"{high['drops']:.0f}",
-            f"{case['p50_ratio']:.2f}" if "p50_ratio" in case else "–"])
+            case.get("p50_verdict") or "–"])
     return columns, rows
 
 

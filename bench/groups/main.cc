@@ -34,7 +34,7 @@ using Words = std::vector<std::string>;
 ABSL_FLAG(Words, cases, (Words{"dead_peer", "election", "overload", "churn"}), "what to measure");
 ABSL_FLAG(Words, groups, (Words{"1000", "10000", "100000"}), "numbers of groups");
 ABSL_FLAG(Words, peers, (Words{"2", "12", "120"}), "numbers of peers, at least 2");
-ABSL_FLAG(int, rounds, 3, "number of rounds");
+ABSL_FLAG(int, rounds, 5, "number of rounds");
 ABSL_FLAG(double, seconds, 2, "duration of a measurement; waits are multiples of it");
 
 namespace hawser::bench {
@@ -45,7 +45,7 @@ using Row = std::array<double, 8>;
 struct Case {
   std::string name;
   Words columns;
-  // Returns a value for each column.
+  // Returns a value for each column. The last one is a ratio.
   std::function<Row(GroupCluster* cluster, double groups)> measure;
 };
 
@@ -196,7 +196,8 @@ Words MeasureRow(const Case& which, int groups, int peers) {
     std::vector<double> values;
     values.reserve(rounds.size());
     for (const Row& round : rounds) values.push_back(round[column]);
-    cells.push_back(Short(Median(values)));
+    const bool is_ratio = column + 1 == which.columns.size();
+    cells.push_back(is_ratio ? RatioOf(values).Format() : Short(Median(values)));
   }
   return cells;
 }

@@ -67,7 +67,7 @@ ABSL_FLAG(std::vector<std::string>, rate, {},
 ABSL_FLAG(int64_t, entries, 0,
           "number of entries to commit in each measurement; 0: measure for --seconds instead");
 ABSL_FLAG(double, seconds, 0.5, "duration of each measurement; a warm-up takes a fifth more");
-ABSL_FLAG(int, rounds, 3, "number of rounds; each round runs all measurements once");
+ABSL_FLAG(int, rounds, 5, "number of rounds; each round runs all measurements once");
 ABSL_FLAG(int, turns, 1,
           "number of measurements of each case in a round. With more than one, all clusters of a "
           "round run at once and take turns, so that short measurements meet the same noise");

@@ -26,7 +26,7 @@ struct ReplicateFlags {
   std::vector<std::string> rate;
   int64_t entries = 0;
   double seconds = 0.5;
-  int rounds = 3;
+  int rounds = 5;
   int turns = 1;
   // Empty: all contestants that can run.
   std::vector<std::string> contestants;

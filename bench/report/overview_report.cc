@@ -17,19 +17,18 @@ namespace {
 
 // The names of the contestants of each row, in the order of PlanOverview().
 constexpr std::array<const char*, 3> kTransportNames = {"Hawser", "plain TCP", "etcd's formats"};
-constexpr double kTiePercent = 3;
-constexpr double kSignificance = 0.05;
+constexpr double kResolvedPercentMin = 3;
 constexpr size_t kLineColumns = 96;
 
 // The summaries of one row, in the order of kTransportNames.
 using RowResults = std::array<const Summary*, kTransportNames.size()>;
 
-enum class Outcome { kWin, kTie, kLoss };
+enum class Outcome { kWin, kNotResolved, kLoss };
 
 // The result of Hawser against one baseline in one row.
 struct Comparison {
   Outcome outcome;
-  // Such as "ties with plain TCP".
+  // Such as "beats plain TCP (4 to 9% lower latency)".
   std::string text;
 };
 
@@ -65,17 +64,6 @@ std::string WithCommas(double number) {
   return digits;
 }
 
-// Returns the probability that one of two equal contestants wins at least `wins` of the rounds.
-double ChanceOfWins(int wins, int rounds) {
-  double chance = 0;
-  double exactly = std::pow(0.5, rounds);  // The probability of exactly `losses` losses.
-  for (int losses = 0; losses <= rounds - wins; ++losses) {
-    chance += exactly;
-    exactly = exactly * (rounds - losses) / (losses + 1);
-  }
-  return std::min(1.0, 2 * chance);
-}
-
 // Returns the metric that decides a row.
 double Score(const Workload& workload, const Metrics& metrics) {
   return workload.rate() > 0 ? metrics.p50_us() : metrics.entries_per_second();
@@ -94,27 +82,23 @@ std::vector<double> ScoresOfRounds(const Results& run, const Workload& wanted) {
 }
 
 Comparison CompareWithBaseline(const Results& run, const RowResults& row, size_t baseline) {
-  const Summary& ours = *row[0];
-  const Summary& theirs = *row[baseline];
-  const double ratio =
-      Score(ours.workload(), ours.median()) / Score(theirs.workload(), theirs.median());
-  const bool higher = ratio > 1;
-  const double percent = std::abs(ratio - 1) * 100;
-  const std::vector<double> our_scores = ScoresOfRounds(run, ours.workload());
-  const std::vector<double> their_scores = ScoresOfRounds(run, theirs.workload());
-  int agreeing = 0;
-  for (size_t i = 0; i < our_scores.size(); ++i) {
-    if (higher ? our_scores[i] > their_scores[i] : our_scores[i] < their_scores[i]) ++agreeing;
+  std::vector<double> ratios = ScoresOfRounds(run, row[0]->workload());
+  const std::vector<double> theirs = ScoresOfRounds(run, row[baseline]->workload());
+  for (size_t i = 0; i < ratios.size(); ++i) ratios[i] /= theirs[i];
+  const Ratio ratio = RatioOf(ratios);
+  const auto percent = [](double factor) { return std::abs(factor - 1) * 100; };
+  if (!ratio.IsResolved() || percent(ratio.median) < kResolvedPercentMin) {
+    return {Outcome::kNotResolved,
+            absl::StrCat("is not resolved against ", kTransportNames[baseline])};
   }
-  if (percent < kTiePercent || ChanceOfWins(agreeing, run.rounds()) > kSignificance) {
-    return {Outcome::kTie, absl::StrCat("ties with ", kTransportNames[baseline])};
-  }
+  const bool higher = ratio.median > 1;
   const bool wins = higher != IsOpenLoop(row);
   const char* const difference = IsOpenLoop(row) ? (higher ? "higher latency" : "lower latency")
                                                  : (higher ? "more entries/s" : "fewer entries/s");
   return {wins ? Outcome::kWin : Outcome::kLoss,
-          absl::StrFormat("%s %s (%.0f%% %s)", wins ? "beats" : "loses to",
-                          kTransportNames[baseline], percent, difference)};
+          absl::StrFormat("%s %s (%.0f to %.0f%% %s)", wins ? "beats" : "loses to",
+                          kTransportNames[baseline], percent(higher ? ratio.low : ratio.high),
+                          percent(higher ? ratio.high : ratio.low), difference)};
 }
 
 // Returns the table of the open or the closed loops, or an empty string if there are none.
@@ -158,7 +142,7 @@ std::string WhatWasMeasured(const Results& run) {
 }
 
 std::string WhoWon(const Results& run, const std::vector<RowResults>& rows) {
-  if (ChanceOfWins(run.rounds(), run.rounds()) > kSignificance) {
+  if (run.rounds() < kRatioRoundsMin) {
     return "There were too few rounds to tell a difference from noise.\n";
   }
   std::string text;
@@ -177,13 +161,12 @@ std::string WhoWon(const Results& run, const std::vector<RowResults>& rows) {
     const auto count = [&all = outcomes[baseline]](Outcome outcome) {
       return std::count(all.begin(), all.end(), outcome);
     };
-    absl::StrAppendFormat(&text,
-                          "Against %s, Hawser won %d, tied %d and lost %d of %d workloads.\n",
-                          kTransportNames[baseline], count(Outcome::kWin), count(Outcome::kTie),
-                          count(Outcome::kLoss), rows.size());
+    absl::StrAppendFormat(&text, "Against %s, Hawser won %d and lost %d of %d workloads.\n",
+                          kTransportNames[baseline], count(Outcome::kWin), count(Outcome::kLoss),
+                          rows.size());
   }
-  return absl::StrCat(text, "A tie is a difference within the noise of the ", run.rounds(),
-                      " rounds.\n");
+  return absl::StrCat(text, "A difference is not resolved if it is within the noise of the ",
+                      run.rounds(), " rounds.\n");
 }
 
 }  // namespace

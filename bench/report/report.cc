@@ -52,7 +52,7 @@ std::vector<std::string> Row(const Summary& summary, bool has_system_calls) {
       absl::StrFormat("%.0f", median.bytes_per_entry())};
   if (has_system_calls) row.push_back(Short(median.system_calls_per_entry()));
   row.push_back(absl::StrFormat("%.0f", summary.max().drops()));
-  row.push_back(summary.has_p50_ratio() ? absl::StrFormat("%.2f", summary.p50_ratio()) : "-");
+  row.push_back(summary.p50_verdict().empty() ? "-" : summary.p50_verdict());
   return row;
 }
 
@@ -63,11 +63,12 @@ std::string Legend(const Results& run) {
       "Latency: time from %s until a majority has the entry.\n"
       "CPU s/M: CPU seconds of leader and followers per million entries.\n"
       "B/entry: bytes per entry in both directions with headers, for %s, counted by %s.\n"
-      "p50 rel: p50 divided by that of %s.\n",
+      "p50 rel: p50 divided by that of %s in the same round, and its range. It is not resolved\n"
+      "if the range includes 1, or with fewer than %d rounds.\n",
       run.rounds(), workload.rate() > 0 ? "when the entry was due" : "the append at the leader",
       workload.followers() == 1 ? "1 follower"
                                 : absl::StrCat("all ", workload.followers(), " followers"),
-      run.counted_traffic(), run.reference());
+      run.counted_traffic(), run.reference(), kRatioRoundsMin);
   if (run.summary(0).median().has_system_calls_per_entry()) {
     legend += "calls: system calls per entry. Counting them makes each of them slower.\n";
   }

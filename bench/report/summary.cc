@@ -1,9 +1,11 @@
 #include "bench/report/summary.h"
 
 #include <algorithm>
+#include <map>
 #include <string>
 
 #include "bench/report/json_file.h"
+#include "bench/report/table.h"
 
 namespace hawser::bench {
 namespace {
@@ -18,15 +20,39 @@ std::string KeyWithoutContestant(Workload workload) {
   return KeyOf(workload);
 }
 
-void AddRatios(std::vector<Summary>* summaries) {
+// Returns the p50 of each round. The turns of a round share their processes, so they count once.
+std::map<int, double> LatencyByRound(const std::vector<Measurement>& measurements,
+                                     const Workload& workload) {
+  const std::string key = KeyOf(workload);
+  std::map<int, std::vector<double>> turns;
+  for (const Measurement& each : measurements) {
+    if (KeyOf(each.workload()) == key) turns[each.round()].push_back(each.metrics().p50_us());
+  }
+  std::map<int, double> medians;
+  for (const auto& [round, values] : turns) medians[round] = Median(values);
+  return medians;
+}
+
+std::string VerdictOf(const std::vector<Measurement>& measurements, const Workload& workload,
+                      const Workload& reference) {
+  std::map<int, double> theirs = LatencyByRound(measurements, reference);
+  std::vector<double> ratios;
+  for (const auto& [round, ours] : LatencyByRound(measurements, workload)) {
+    if (theirs[round] > 0) ratios.push_back(ours / theirs[round]);
+  }
+  return ratios.empty() ? "" : RatioOf(ratios).Format();
+}
+
+void AddRatios(const std::vector<Measurement>& measurements, std::vector<Summary>* summaries) {
   for (const Summary& reference : *summaries) {
     if (reference.workload().contestant() != kReferenceContestant) continue;
     const std::string key = KeyWithoutContestant(reference.workload());
     const double p50_us = reference.median().p50_us();
     for (Summary& summary : *summaries) {
-      if (p50_us > 0 && KeyWithoutContestant(summary.workload()) == key) {
-        summary.set_p50_ratio(summary.median().p50_us() / p50_us);
-      }
+      if (p50_us <= 0 || KeyWithoutContestant(summary.workload()) != key) continue;
+      summary.set_p50_ratio(summary.median().p50_us() / p50_us);
+      if (&summary == &reference) continue;
+      summary.set_p50_verdict(VerdictOf(measurements, summary.workload(), reference.workload()));
     }
   }
 }
@@ -68,7 +94,7 @@ std::vector<Summary> Summarize(const std::vector<Measurement>& measurements) {
     summary.set_rounds(static_cast<int>(all.size()));
     SummarizeFields(all, summary.mutable_median(), summary.mutable_min(), summary.mutable_max());
   }
-  AddRatios(&summaries);
+  AddRatios(measurements, &summaries);
   return summaries;
 }
 

@@ -1,6 +1,7 @@
 #include "bench/report/table.h"
 
 #include <algorithm>
+#include <cmath>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
@@ -52,6 +53,29 @@ double Median(std::vector<double> values) {
   const size_t middle = values.size() / 2;
   if (values.size() % 2 == 1) return values[middle];
   return (values[middle - 1] + values[middle]) / 2;
+}
+
+std::string Ratio::Format() const {
+  if (rounds < kRatioRoundsMin) return "not resolved";
+  return absl::StrCat(IsResolved() ? Short(median) : "not resolved", " (", Short(low), " to ",
+                      Short(high), ")");
+}
+
+Ratio RatioOf(std::vector<double> ratios) {
+  constexpr double kErrorAtEachEnd = 0.025;
+  std::sort(ratios.begin(), ratios.end());
+  const int count = static_cast<int>(ratios.size());
+  // The number of values below the true median has a binomial distribution.
+  double log_exactly = count * std::log(0.5);
+  double at_most = std::exp(log_exactly);
+  size_t outliers = 0;
+  for (int below = 1; below < count; ++below) {
+    log_exactly += std::log((count - below + 1.0) / below);
+    at_most += std::exp(log_exactly);
+    if (at_most > kErrorAtEachEnd) break;
+    ++outliers;
+  }
+  return {Median(ratios), ratios[outliers], ratios[ratios.size() - 1 - outliers], count};
 }
 
 }  // namespace hawser::bench

@@ -44,6 +44,25 @@ double MedianOf(const std::vector<Result>& results, T Result::*member) {
   return Median(std::move(values));
 }
 
+// One of two equal contestants wins all of five rounds in 6 % of the runs.
+inline constexpr int kRatioRoundsMin = 5;
+
+// The median of the ratios within each round, and its range (docs/benchmarking.md).
+struct Ratio {
+  // True if the rounds tell the two contestants apart.
+  bool IsResolved() const { return rounds >= kRatioRoundsMin && (low > 1 || high < 1); }
+  // Returns a text such as "1.20 (1.15 to 1.31)", which has a factor only if that is resolved.
+  std::string Format() const;
+
+  double median;
+  double low;
+  double high;
+  int rounds;
+};
+
+// Returns the median with its confidence interval of 95 %. `ratios` must not be empty.
+Ratio RatioOf(std::vector<double> ratios);
+
 }  // namespace hawser::bench
 
 #endif  // HAWSER_BENCH_REPORT_TABLE_H_

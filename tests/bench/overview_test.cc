@@ -82,7 +82,8 @@ TEST(OverviewTest, RowsHaveClosedLoopsOnOneCoreAndOpenLoopsOnTwo) {
 
 TEST(OverviewTest, RoundsAndSecondsOfTheCommandLineReplaceTheDefaults) {
   EXPECT_EQ(OverviewRows()[0].rounds, 9);
-  const ReplicateFlags flags;
+  ReplicateFlags flags;
+  flags.rounds = 3;
   const ReplicateOptions row =
       PlanOverview({"replicate", "--overview", "--rounds", "3", "-seconds=0.5"}, flags, {{0}})
           .value()[0];
@@ -97,43 +98,45 @@ TEST(OverviewTest, FlagThatChangesAWorkloadIsRefused) {
 
 TEST(OverviewTest, MoreEntriesWinAClosedLoopAndLowerLatencyWinsAnOpenLoop) {
   const std::string text = OverviewOf(InEachRound(1'200'000, 1'500'000, 800'000));
-  EXPECT_THAT(text, HasSubstr("With 256 entries in flight, Hawser loses to plain TCP (20% fewer "
-                              "entries/s)\n  and beats etcd's formats (50% more entries/s).\n"));
-  EXPECT_THAT(text, HasSubstr("With Send from another thread, Hawser beats plain TCP (20% lower "
-                              "latency)\n  and loses to etcd's formats (50% higher latency).\n"));
-  EXPECT_THAT(text, HasSubstr("Against plain TCP, Hawser won 2, tied 0 and lost 3 of 5 workloads"));
-  EXPECT_THAT(text, HasSubstr("Against etcd's formats, Hawser won 3, tied 0 and lost 2 of 5"));
+  EXPECT_THAT(text,
+              HasSubstr("With 256 entries in flight, Hawser loses to plain TCP (20 to 20% fewer "
+                        "entries/s)\n  and beats etcd's formats (50 to 50% more entries/s).\n"));
+  EXPECT_THAT(text,
+              HasSubstr("With Send from another thread, Hawser beats plain TCP (20 to 20% lower "
+                        "latency)\n  and loses to etcd's formats (50 to 50% higher latency).\n"));
+  EXPECT_THAT(text, HasSubstr("Against plain TCP, Hawser won 2 and lost 3 of 5 workloads"));
+  EXPECT_THAT(text, HasSubstr("Against etcd's formats, Hawser won 3 and lost 2 of 5"));
   EXPECT_THAT(text, HasSubstr(" 1,500,000 |"));
 }
 
-TEST(OverviewTest, SmallDifferenceInAllRoundsIsATie) {
+TEST(OverviewTest, SmallDifferenceInAllRoundsIsNotResolved) {
   EXPECT_THAT(OverviewOf(InEachRound(102, 100, 98)),
-              HasSubstr("With one entry in flight, Hawser ties with plain TCP\n"
-                        "  and beats etcd's formats (4% more entries/s).\n"));
+              HasSubstr("With one entry in flight, Hawser is not resolved against plain TCP\n"
+                        "  and beats etcd's formats (4 to 4% more entries/s).\n"));
 }
 
-TEST(OverviewTest, LargeDifferenceIsATieIfTwoOfNineRoundsContradictIt) {
+TEST(OverviewTest, LargeDifferenceIsNotResolvedIfTwoOfNineRoundsContradictIt) {
   const std::string text = OverviewOf([](int contestant, int round) {
     if (contestant == 0) return 200;
     // Plain TCP is ahead in two rounds, and etcd's formats are ahead in one.
     return round <= (contestant == 1 ? 2 : 1) ? 300 : 100;
   });
-  EXPECT_THAT(text, HasSubstr("With one entry in flight, Hawser ties with plain TCP\n"
-                              "  and beats etcd's formats (100% more entries/s).\n"));
-  EXPECT_THAT(text, HasSubstr("Against plain TCP, Hawser won 0, tied 5 and lost 0 of 5"));
+  EXPECT_THAT(text, HasSubstr("With one entry in flight, Hawser is not resolved against plain TCP\n"
+                              "  and beats etcd's formats (100 to 100% more entries/s).\n"));
+  EXPECT_THAT(text, HasSubstr("Against plain TCP, Hawser won 0 and lost 0 of 5"));
 }
 
-TEST(OverviewTest, FewerThanSixRoundsHaveNoWinner) {
-  const std::string text = OverviewOf(InEachRound(200, 100, 100), /*rounds=*/5);
+TEST(OverviewTest, FewerThanFiveRoundsHaveNoWinner) {
+  const std::string text = OverviewOf(InEachRound(200, 100, 100), /*rounds=*/4);
   EXPECT_THAT(text, HasSubstr("too few rounds"));
   EXPECT_THAT(text, Not(HasSubstr("beats")));
-  EXPECT_THAT(OverviewOf(InEachRound(200, 100, 100), /*rounds=*/6), HasSubstr("beats"));
+  EXPECT_THAT(OverviewOf(InEachRound(200, 100, 100), /*rounds=*/5), HasSubstr("beats"));
 }
 
 TEST(OverviewTest, MachineWithOneCoreReportsTheMissingRows) {
   const std::string text = OverviewOf(InEachRound(200, 100, 100), /*rounds=*/9, /*cores=*/{0});
   EXPECT_THAT(text, HasSubstr("left out, because they need two cores"));
-  EXPECT_THAT(text, HasSubstr("won 3, tied 0 and lost 0 of 3 workloads"));
+  EXPECT_THAT(text, HasSubstr("won 3 and lost 0 of 3 workloads"));
 }
 
 TEST(OverviewTest, ReportNamesTheLoadAndOtherCommandsInAtMost100Columns) {

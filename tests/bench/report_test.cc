@@ -80,8 +80,20 @@ TEST(ReportTest, TableHasARowForEachContestant) {
   EXPECT_THAT(table, HasSubstr("64 B depth 1\n"));
   EXPECT_THAT(table, HasSubstr("| tcp        |   20.0 | 10.0-90.0 |"));
   EXPECT_THAT(table, HasSubstr("| grpc_sync  |   35.0 | 30.0-50.0 |"));
-  EXPECT_THAT(table, HasSubstr("|    1.75 |\n"));
+  EXPECT_THAT(table, HasSubstr("| not resolved |\n"));
   EXPECT_THAT(table, Not(HasSubstr("Other programs used")));
+}
+
+TEST(ReportTest, RatioHasAFactorOnlyIfItsRangeExcludesOne) {
+  std::vector<Measurement> measurements;
+  for (int round = 1; round <= 9; ++round) {
+    measurements.push_back(Measured("tcp", round, 10));
+    measurements.push_back(Measured("etcd", round, 7 + round));
+    measurements.push_back(Measured("grpc_sync", round, 20 + round));
+  }
+  const std::string table = FormatTables(RunOf(measurements));
+  EXPECT_THAT(table, HasSubstr(" not resolved (0.90 to 1.50) |\n"));
+  EXPECT_THAT(table, HasSubstr(" 2.50 (2.20 to 2.80) |\n"));
 }
 
 TEST(ReportTest, TableWarnsIfOtherProgramsUsedTheCpu) {

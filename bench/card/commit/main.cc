@@ -93,13 +93,13 @@ std::string PerCommit(const Row& row, Counts Result::*node, uint64_t Counts::*co
   return Short(bench::Median(values));
 }
 
-// Returns the median of the ratios within each round.
+// Returns the median of the ratios within each round, with its range.
 std::string Ratio(const Row& row, const Row& base, double Result::*figure = &Result::p50_us) {
   std::vector<double> ratios;
   for (size_t i = 0; i < row.rounds.size(); ++i) {
     ratios.push_back(row.rounds[i].*figure / base.rounds[i].p50_us);
   }
-  return Short(bench::Median(ratios));
+  return bench::RatioOf(ratios).Format();
 }
 
 void PrintTimes(const std::vector<Row>& rows) {
@@ -131,13 +131,13 @@ void PrintCounts(const std::vector<Row>& rows) {
 }
 
 void PrintComparisons(const std::vector<Row>& rows) {
-  absl::PrintF("From another thread, the mean is %s times the p50 of two nodes that poll.\n",
+  absl::PrintF("The mean from another thread / the p50 of two nodes that poll: %s\n",
                Ratio(rows[kOtherThread], rows[kPolling], &Result::mean_us));
-  absl::PrintF("With spin_us, a commit after 100 us takes %s times as long as one without a gap.\n",
+  absl::PrintF("With spin_us, a commit after 100 us / one without a gap: %s\n",
                Ratio(rows[kBusyGap], rows[kBusy]));
-  absl::PrintF("With default options, a commit on the card takes %s times as long as on gRPC.\n",
+  absl::PrintF("With default options, a commit on the card / one on gRPC: %s\n",
                Ratio(rows[kDefault], rows[kGrpc]));
-  absl::PrintF("With encryption, a commit takes %s times as long as without.\n",
+  absl::PrintF("A commit with encryption / one without: %s\n",
                Ratio(rows[kEncrypted], rows[kPolling]));
   absl::PrintF("A leader on the descriptor with 2 followers makes %s system calls for a commit.\n",
                PerCommit(rows[kTwo], &Result::leader, &Counts::system_calls));

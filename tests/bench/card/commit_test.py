@@ -18,7 +18,7 @@ class CommitTest(unittest.TestCase):
         output = self.output()
         self.assertIn("This is not the latency of RDMA.", output)
         self.assertEqual(len(re.findall(r"(\| +[\d.]+ ){3}\|\n", output)), 9, output)
-        self.assertEqual(len(re.findall(r" [\d.]+ times ", output)), 4, output)
+        self.assertEqual(len(re.findall(r" / .*: not resolved\n", output)), 4, output)
         self.assertRegex(output, r"Two idle nodes use [\d.]+ % of a core")
 
     def test_each_commit_is_sent_on_the_chosen_link_to_each_follower(self) -> None:
