@@ -60,12 +60,11 @@ if(HAWSER_RDMA)
   add_dependencies(first_table card_commit)
 endif()
 
-# A server of C-Raft, over Hawser and over its own transport. Only its waits are measured.
+# A server of C-Raft, over Hawser and over its own transport.
 set(member_source ${hawser_tree}/tests/situations/libraft/member.cc)
 if(hawser_with_libraft AND EXISTS ${member_source})
   add_executable(libraft_member ${member_source})
   target_compile_definitions(libraft_member PRIVATE MEMBER_WITHOUT_ADMIN)
-  target_compile_options(libraft_member PRIVATE -O0)
   target_include_directories(libraft_member PRIVATE ${hawser_tree})
   target_link_libraries(libraft_member PRIVATE hawser::raft hawser::hawser)
   add_dependencies(first_table libraft_member)

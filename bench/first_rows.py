@@ -14,8 +14,14 @@ from pathlib import Path
 from typing import Any, Callable, NamedTuple, Sequence
 
 SITUATIONS = Path(__file__).resolve().parents[1] / "tests/situations"
+sys.path.append(str(SITUATIONS))
+from driver import network  # noqa: E402
+from driver.member import Program  # noqa: E402
+from measuring import contests, ratios, results, turns  # noqa: E402
+from waiting import Broken  # noqa: E402
+
 TIME_LIMIT_S = 300
-FAULTS = 5
+FAULTS = ratios.ROUNDS_MIN
 GAP_MS = 300
 LINKS = {1000: "1 Gbit/s", 100: "100 Mbit/s"}
 # Entries are random parts of so many bytes, which is much more than the history of a stream.
@@ -43,9 +49,11 @@ class Row(NamedTuple):
     baseline: str
     ours: float
     theirs: float
-    ratio: float  # Ours to theirs.
+    ratio: ratios.Ratio  # Ours to theirs.
     more_is_better: bool = False
     note: str = ""
+    control: ratios.Ratio | None = None  # The baseline against itself.
+    is_comparable: bool = True
 
 
 class Question(NamedTuple):
@@ -53,18 +61,16 @@ class Question(NamedTuple):
     measure: Callable[[Path], list[Row]]  # Gets the directory with the programs.
 
 
-def compared(name: str, baseline: str, ours: Sequence[float], theirs: Sequence[float]) -> Row:
-    """Returns the row for two series of times."""
-    if not ours or not theirs or min(statistics.median(ours), statistics.median(theirs)) <= 0:
+def compared(name: str, baseline: str, ours: Sequence[float], theirs: Sequence[float],
+             per_start: int = 1) -> Row:
+    """Returns the row for two series, in which `per_start` rounds share their processes."""
+    pairs = list(zip(ours, theirs))
+    ratio = ratios.of_starts([
+        [one / other for one, other in pairs[first:first + per_start] if one > 0 and other > 0]
+        for first in range(0, len(pairs), per_start)])
+    if not ratio:
         raise Unavailable("the machine was too busy")
-    medians = statistics.median(ours), statistics.median(theirs)
-    return Row(name, baseline, *medians, medians[0] / medians[1])
-
-
-def paired(name: str, baseline: str, ours: Sequence[float], theirs: Sequence[float]) -> Row:
-    """Returns the row for two series that took turns. The ratio is the median of the turns."""
-    ratios = [one / other for one, other in zip(ours, theirs) if one > 0 and other > 0]
-    return compared(name, baseline, ours, theirs)._replace(ratio=statistics.median(ratios))
+    return Row(name, baseline, statistics.median(ours), statistics.median(theirs), ratio)
 
 
 def _run(*command: object, result: Path | None = None) -> str:
@@ -120,10 +126,41 @@ def _member(programs: Path) -> Path:
     return programs / "libraft_member"
 
 
+def _raft_row(name: str, rounds: list[results.Round], transport: str) -> Row:
+    ratio, control = results.ratio(rounds, transport), results.ratio(rounds, "again")
+    if not ratio or not control:
+        raise Unavailable("the machine was too busy")
+    ours, theirs = (statistics.median(results.values(rounds, each, "per_s"))
+                    for each in (transport, "own"))
+    return Row(name, "stock transport", ours, theirs, ratio, more_is_better=True, control=control)
+
+
+def raft(clients: int, programs: Path) -> list[Row]:
+    card = programs / "libhawser_card.so"
+    if not card.exists():
+        raise Unavailable("CMake has not found the headers of rdma-core")
+    if len(os.sched_getaffinity(0)) < 2:
+        raise Unavailable("two members that poll need two cores")
+    own, hawser = (Program(programs, _member(programs), each) for each in ("own", "hawser"))
+    comparison = turns.Comparison(
+        contests.RAFTS["libraft"],
+        {"own": own, "again": own, "hawser": hawser, "rdma": turns.over_card(hawser, card)},
+        Path(tempfile.gettempdir()), make_host=network.host_with_free_port)
+    load = f"{clients} client{'s' * (clients > 1)}"
+    try:
+        rounds = comparison.run(contests.Contest(load, members=2, clients=clients))
+    except Broken as broken:
+        raise Failed(str(broken)) from None
+    rdma, grpc = (_raft_row(f"C-Raft commits/s, {link}, {load}", rounds, transport)
+                  for transport, link in (("rdma", "RDMA"), ("hawser", "gRPC")))
+    note = f"With {load}, the stock transport against itself gave {rdma.control}."
+    return [rdma._replace(note=note), grpc]
+
+
 def crash(programs: Path) -> list[Row]:
     waits = _json_of(sys.executable, SITUATIONS / "crash.py", _member(programs),
                      f"--faults={FAULTS}")
-    return [compared("C-Raft: ms without writes after kill -9", "stock transport",
+    return [compared("C-Raft pause in ms, kill -9", "stock transport",
                      waits["fast"], waits["own"])]
 
 
@@ -134,7 +171,7 @@ def gap(programs: Path) -> list[Row]:
                      f"--lengths-ms={GAP_MS}", f"--directory={tempfile.gettempdir()}")
     waits = {cell["variant"]: [trial["actual_ms"] + trial["ms"] for trial in cell["trials"]
                                if not trial["discarded"]] for cell in cells}
-    return [compared(f"C-Raft: ms without writes, {GAP_MS} ms outage", "stock transport",
+    return [compared(f"C-Raft pause in ms, {GAP_MS} ms outage", "stock transport",
                      waits["on"], waits["own"])]
 
 
@@ -153,8 +190,8 @@ def rates(programs: Path) -> list[Row]:
         series = _replicate(programs, "entries_per_second", f"--line={mbit}mbit", "--depth=256",
                             "--contestants=hawser_poll,tcp_short,etcd", "--seconds=0.08",
                             "--rounds=2", "--turns=5")
-        rows += [paired(f"entries per second on {link}", words, series["hawser_poll"],
-                        series[name])._replace(more_is_better=True)
+        rows += [compared(f"entries per second on {link}", words, series["hawser_poll"],
+                          series[name], per_start=5)._replace(more_is_better=True)
                  for name, words in (("etcd", "etcd's formats"), ("tcp_short", "TCP with varints"))]
     return rows
 
@@ -179,9 +216,9 @@ def compression(programs: Path) -> list[Row]:
         records.flush()
         series = _replicate(programs, "entries_per_second", "--line=10mbit", "--depth=64",
                             "--contestants=hawser_stream,hawser_zstd,tcp", "--entry_bytes=512",
-                            f"--records={records.name}", "--seconds=0.5", "--rounds=3")
-    return [paired("JSON entries/s, 10 Mbit/s, compression=stream", words,
-                   series["hawser_stream"], series[name])._replace(more_is_better=True)
+                            f"--records={records.name}", "--seconds=0.5", "--rounds=5")
+    return [compared("JSON entries/s on 10 Mbit/s, stream", words,
+                     series["hawser_stream"], series[name])._replace(more_is_better=True)
             for name, words in (("tcp", "plain TCP"), ("hawser_zstd", "compression=on"))]
 
 
@@ -190,19 +227,23 @@ def shared_path(programs: Path) -> list[Row]:
                   "ip tuntap add mode tun; echo 1 > /proc/sys/net/ipv4/ip_forward; ip link set lo "
                   "up; ip rule add table 78; ip route add default dev lo congctl cubic")
     series = _json_of(sys.executable, SITUATIONS / "shared_path.py", programs / "replicate")
-    return [compared("MB/s on a 30 ms path that another flow shares", "plain TCP",
+    return [compared("MB/s on a shared 30 ms path", "plain TCP",
                      series["hawser"], series["tcp"])._replace(more_is_better=True)]
 
 
-def heartbeat_row(mbit: int, output: str) -> Row:
-    """Returns the row for a table of urgent_bound."""
-    times, loads = (_column(output, "contestant", title) for title in ("p50 ms", "load MB/s"))
-    row = compared(f"ms for a heartbeat while data fills {LINKS[mbit]}", "a second socket",
-                   [times["hawser"]], [times["two_tcp"]])
-    ours, theirs = (8 * loads[name] / mbit for name in ("hawser", "two_tcp"))
+def heartbeat_row(mbit: int, outputs: list[str]) -> Row:
+    """Returns the row for the tables of urgent_bound, one for each round."""
+    def series(title: str) -> list[list[float]]:
+        return [[_column(output, "contestant", title)[name] for output in outputs]
+                for name in ("hawser", "two_tcp")]
+
+    our_ms, their_ms = series("p50 ms")
+    row = compared(f"heartbeat in ms on a full {LINKS[mbit]}", "a second socket", our_ms, their_ms)
+    ours, theirs = (8 * statistics.median(loads) / mbit for loads in series("load MB/s"))
     if min(ours, theirs) >= FULL_SHARE:
         return row
-    return row._replace(note=f"The heartbeats on {LINKS[mbit]} are not comparable: Hawser's data "
+    return row._replace(is_comparable=False,
+                        note=f"The heartbeats on {LINKS[mbit]} are not comparable: Hawser's data "
                              f"filled {ours:.0%} of the link, and the baseline's {theirs:.0%}.")
 
 
@@ -211,39 +252,28 @@ def heartbeats(programs: Path) -> list[Row]:
     rows = []
     for mbit in LINKS:
         # In shorter runs, the queue from the start of a TCP connection would decide.
-        output = _run(programs / "urgent_bound", "--loads=bulk", "--contestants=hawser,two_tcp",
-                      f"--mbit={mbit}", "--seconds=1.5", "--rounds=2")
-        rows.append(heartbeat_row(mbit, output))
+        outputs = [_run(programs / "urgent_bound", "--loads=bulk", "--contestants=hawser,two_tcp",
+                        f"--mbit={mbit}", "--seconds=1.5", "--rounds=1")
+                   for _ in range(ratios.ROUNDS_MIN)]
+        rows.append(heartbeat_row(mbit, outputs))
     return rows
-
-
-def card(programs: Path) -> list[Row]:
-    if not (programs / "card_commit").exists():
-        raise Unavailable("CMake has not found the headers of rdma-core")
-    if len(os.sched_getaffinity(0)) < 2:
-        raise Unavailable("two nodes that poll need two cores")
-    cases = {"polling": "spin_us=200", "sleeping": "loop=edge,gap_us=100"}
-    output = _run(programs / "card_commit", "--rounds=7", "--seconds=0.04",
-                  "--cases=" + " ".join(f"{case} {case},grpc" for case in cases.values()))
-    times = _column(output, "one commit of 64 bytes", "p50 us")
-    return [compared(f"us per commit, emulated RDMA card, {words}", "Hawser, loopback",
-                     [times[case]], [times[f"{case},grpc"]]) for words, case in cases.items()]
 
 
 def cpu_time(depth: int, programs: Path) -> list[Row]:
     series = _replicate(programs, "cpu_seconds_per_million_entries", "--contestants=hawser,tcp",
                         f"--depth={depth}", "--seconds=0.01", "--rounds=3", "--turns=20")
-    return [paired(f"CPU us per entry on loopback, {depth} in flight", "plain TCP",
-                   series["hawser"], series["tcp"])]
+    return [compared(f"CPU us per entry, {depth} in flight", "plain TCP",
+                     series["hawser"], series["tcp"], per_start=20)]
 
 
-# The questions of one step are measured at the same time, which suits only those that mostly wait.
-STEPS = ([Question("the wait after a crash", crash),
-          Question("the wait after a brief outage", gap)],
-         [Question("a shared long path", shared_path)],
-         [Question("rates on slow links", rates)],
-         [Question("compression on a slow link", compression)],
-         [Question("heartbeats on full links", heartbeats)],
-         [Question("the emulated RDMA card", card)],
-         *([Question(f"CPU time with {depth} in flight", partial(cpu_time, depth))]
-           for depth in (1, 256)))
+QUESTIONS = (Question("C-Raft over the emulated RDMA card", partial(raft, 1)),
+             Question("the wait after a brief outage", gap),
+             Question("rates on slow links", rates),
+             Question("compression on a slow link", compression),
+             *(Question(f"CPU time with {depth} in flight", partial(cpu_time, depth))
+               for depth in (1, 256)))
+# The factors of these rows can differ by more than a quarter between runs.
+VARYING_QUESTIONS = (Question("C-Raft with 64 clients", partial(raft, 64)),
+                     Question("the wait after a crash", crash),
+                     Question("a shared long path", shared_path),
+                     Question("heartbeats on full links", heartbeats))

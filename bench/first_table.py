@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures and prints the table of tools/benchmark. docs/benchmarking.md describes the rows.
 
-    bench/first_table.py DIRECTORY     # the programs that CMake has built for it
+    bench/first_table.py DIRECTORY [--all-rows]    # DIRECTORY has the programs that CMake has built
 
 Rows for which the machine lacks something are left out, with the reason. So are those whose
 measurement fails, and the exit status is then 1.
@@ -12,7 +12,6 @@ import pathlib
 import signal
 import sys
 import textwrap
-from concurrent.futures import ThreadPoolExecutor
 from typing import Sequence
 
 import first_rows
@@ -20,11 +19,13 @@ import origin
 from first_rows import Failed, Question, Row, Unavailable
 
 COLUMNS = 110
+# A smaller difference can change its side in the next run.
+DIFFERENCE_MIN = 0.05
 NOTES = """\
-Over Hawser, C-Raft runs with fast_election, which is off by default. The other rows have no Raft
-and no disk. Entries have 64 bytes (30 ms path: 64 KiB; generated JSON: 512). The emulated card
-shows Hawser's own time, not that of hardware. docs/benchmarking.md describes each row, and --help
-the other runs."""
+RDMA is an emulated card, which shows Hawser's own time and not that of hardware. For commits,
+C-Raft has two members with a core each, and its log in memory. For pauses, it has fast_election,
+which is off by default. The other rows have no Raft. A difference within the noise is "not
+resolved". docs/benchmarking.md describes each row, and --help the other runs."""
 
 
 def rounded(value: float) -> str:
@@ -33,18 +34,24 @@ def rounded(value: float) -> str:
     return f"{value:,.0f}" if value >= 10 else f"{value:.1f}"
 
 
-def factor(row: Row) -> str:
-    gain = row.ratio if row.more_is_better else 1 / row.ratio
-    size = rounded(max(gain, 1 / gain))
-    return "the same" if size == "1.0" else f"{size}x {'better' if gain > 1 else 'worse'}"
+def verdict(row: Row) -> tuple[str, str]:
+    """Returns the factor by which Hawser is better or worse, and its range."""
+    is_small = abs(row.ratio.median - 1) < DIFFERENCE_MIN
+    if is_small or not row.is_comparable or not row.ratio.is_resolved(row.control):
+        return "not resolved", ""
+    low, median, high = sorted(max(each, 1 / each)
+                               for each in (row.ratio.low, row.ratio.median, row.ratio.high))
+    digits = 2 if low < 2 else 1 if high < 20 else 0
+    side = "better" if (row.ratio.median > 1) == row.more_is_better else "worse"
+    return f"{median:.{digits}f}x {side}", f"{low:.{digits}f}-{high:.{digits}f}"
 
 
 def table(rows: Sequence[Row]) -> str:
-    lines = [("", "Hawser", "baseline", "which is", "Hawser is"),
-             *((row.name, rounded(row.ours), rounded(row.theirs), row.baseline, factor(row))
+    lines = [("", "Hawser", "baseline", "which is", "Hawser is", "range"),
+             *((row.name, rounded(row.ours), rounded(row.theirs), row.baseline, *verdict(row))
                for row in rows)]
     widths = [max(map(len, column)) for column in zip(*lines)]
-    sides = "<>><>"
+    sides = "<>><>>"
     head, *body = ("| " + " | ".join(f"{cell:{side}{width}}" for cell, side, width
                                      in zip(line, sides, widths)) + " |" for line in lines)
     rule = "".join(f"|-{'-' * width}{':' if side == '>' else '-'}"
@@ -78,16 +85,15 @@ def answer(question: Question, programs: pathlib.Path) -> list[Row] | Exception:
 
 
 def main() -> int:
-    if len(sys.argv) != 2 or not os.path.isdir(sys.argv[1]):
+    flags = sys.argv[2:]
+    if len(sys.argv) < 2 or flags not in ([], ["--all-rows"]) or not os.path.isdir(sys.argv[1]):
         sys.exit(__doc__)
     programs = pathlib.Path(sys.argv[1]).absolute()
     os.environ["PATH"] += ":/usr/sbin"  # For tc.
     answers: dict[str, list[Row] | Exception] = {}
-    for questions in first_rows.STEPS:
-        subjects = [question.subject for question in questions]
-        print(f"== benchmark: measuring {' and '.join(subjects)}", flush=True)
-        with ThreadPoolExecutor() as pool:
-            answers.update(zip(subjects, pool.map(lambda each: answer(each, programs), questions)))
+    for question in first_rows.QUESTIONS + (first_rows.VARYING_QUESTIONS if flags else ()):
+        print(f"== benchmark: measuring {question.subject}", flush=True)
+        answers[question.subject] = answer(question, programs)
     failures = [each for each in answers.values() if isinstance(each, Failed)]
     for failure in failures:
         print(failure.output, file=sys.stderr)

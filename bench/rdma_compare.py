@@ -7,7 +7,7 @@ Needs root privileges and a machine with two RDMA ports that are connected to ea
 the virtual machine of tools/rdma_vm, in which tools/benchmark_rdma runs this program. Each round
 runs every contestant once: perftest (ib_send_lat, ib_send_bw), rstream (rsocket),
 bench/link_pingpong over RDMA and over gRPC, and bench/replicate over both. Prints the best and the
-median result of the rounds, and their ratios to the first contestant of each table. See
+median result of the rounds, and their ratio to the first contestant of each table. See
 docs/benchmarking.md for how to read the results.
 """
 
@@ -22,6 +22,10 @@ import subprocess
 import sys
 import tempfile
 import time
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "tests/situations"))
+from measuring import ratios  # noqa: E402
 
 READY_S = 20
 RUN_S = 90
@@ -220,20 +224,18 @@ def table_lines(table, rows):
     known = {key for values in rows.values() for value in values for key in value}
     metric, unit, best = next(entry for entry in METRICS if entry[0] in known)
     lines = [f"**{table}**", "",
-             f"| contestant | best {unit} | median {unit} | best, ratio | median, ratio | rounds |",
-             "|---|---|---|---|---|---|"]
-    first_values = next(iter(rows.values()))
-    reference = best_and_median(first_values, metric, best) if first_values else None
+             f"| contestant | best {unit} | median {unit} | ratio (range) | rounds |",
+             "|---|---|---|---|---|"]
+    reference = next(iter(rows.values()))
     for row, values in rows.items():
         if not values:
-            lines.append(f"| {row} | did not run | | | | 0 |")
+            lines.append(f"| {row} | did not run | | | 0 |")
             continue
         numbers = best_and_median(values, metric, best)
-        ratios = ["", ""]
-        if reference is not None:
-            ratios = [f"{number / base:.2f}" for number, base in zip(numbers, reference)]
-        lines.append(f"| {row} | {numbers[0]:.4g} | {numbers[1]:.4g} | {ratios[0]} "
-                     f"| {ratios[1]} | {len(values)} |")
+        ratio = ratios.of_starts([[ours[metric] / theirs[metric]]
+                                  for ours, theirs in zip(values, reference)])
+        verdict = ratio.verdict() if ratio and values is not reference else ""
+        lines.append(f"| {row} | {numbers[0]:.4g} | {numbers[1]:.4g} | {verdict} | {len(values)} |")
     return lines + [""]
 
 

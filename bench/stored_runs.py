@@ -20,13 +20,9 @@ PROGRAM_BUILDS = {
                    '--target-dir "$PROGRAMS/cargo"\n'
                    'install "$PROGRAMS/cargo/release/many-groups" "$PROGRAMS"'}
 
-_RATES = {
-    "hashicorp": ("1 client", "64 clients", "TLS*", "10 ms, raft-boltdb, 64 clients"),
-    "etcd": ("1 client", "100 clients"),
-    "openraft": ("1 client", "64 clients", "1 MiB, 1 client"),
-    "nuraft": ("1 client", "16 clients"),
-    "libraft": ("1 client", "64 clients", "4 KiB*"),
-}
+_RATES_OF_ALL = ("2 members*", "1 client", "64 clients")
+_FURTHER_RATES = {"hashicorp": ("TLS, 1 *",), "openraft": ("1 MiB, 1 client",),
+                  "libraft": ("4 KiB, 64 clients",)}
 _RECOVERIES = {"hashicorp": "recovery*", "etcd": "recovery", "libraft": "recovery"}
 # The members of openraft have longer timers than its defaults, unless they get this flag.
 _DEFAULT_TIMERS = {"openraft": " --election-ms=150"}
@@ -73,8 +69,11 @@ def _rafts(short: bool) -> Iterator[Run]:
     for raft in ("hashicorp", "etcd"):
         yield _compare("compression", raft, ("slow link*",),
                        f"--seconds={0.5 if short else 2} {rounds}")
-    for raft, contests in _RATES.items():
-        yield _compare("rates", raft, contests, f"--seconds={0.1 if short else 0.5} {rounds}")
+    for raft in RAFTS:
+        yield _compare("rates", raft, (*_RATES_OF_ALL, *_FURTHER_RATES.get(raft, ())),
+                       "--card=$MEMBERS/libhawser_card.so" + " --starts=1 --rounds=5" * short)
+    yield _compare("runs", "hashicorp", ("TLS, snapshot", "10 ms, raft-boltdb, 64 clients"),
+                   f"--seconds=0.5 --rounds={1 if short else 5}")
     for raft, pattern in _RECOVERIES.items():
         yield _compare("recovery", raft, (pattern,), rounds)
 
@@ -90,16 +89,11 @@ def _waits(raft: str, short: bool) -> Run:
         f"--faults={1 if short else 15}"))
 
 
-def _card(short: bool) -> Iterator[Run]:
+def _card(short: bool) -> Run:
     rounds = f"--rounds={1 if short else 7}"
-    yield Run("card", ("first",), 300, (
+    return Run("card", ("first",), 300, (
         "for core in 0 1; do taskset -c $core chrt --idle 0 sh -c 'while :; do :; done' & done",
         f"$PROGRAMS/first/card_commit --counts --seconds=0.05 {rounds}", "kill $(jobs -p)"))
-    for raft in RAFTS:
-        command = f"{_driver('over_card.py', raft)} $MEMBERS/libhawser_card.so {rounds}"
-        pinned = [f"{command} --members=2 --pin --clients=1 --entry-bytes={size}"
-                  for size in ((128, 4096) if raft == "libraft" else ())]
-        yield Run(f"card_{raft}", (raft,), 300, (command, *pinned))
 
 
 def _rdma_instructions(short: bool) -> Run:
@@ -127,5 +121,5 @@ def _draws(raft: str, short: bool) -> Run:
 def runs(short: bool) -> list[Run]:
     """Returns all runs in their order. The short forms only show that the commands work."""
     return [*_transport(short), *_rafts(short), *(_waits(raft, short) for raft in RAFTS),
-            *_card(short), _rdma_instructions(short), *_groups(short),
+            _card(short), _rdma_instructions(short), *_groups(short),
             *(_draws(raft, short) for raft in RAFTS)]

@@ -1,4 +1,4 @@
-"""Starts clusters of three etcd members, for bench/etcd/compare.py and tests/adapters/etcd."""
+"""Starts clusters of three etcd members, for tests/adapters/etcd."""
 
 import json
 import os
@@ -32,11 +32,6 @@ class Member:
     def kill(self):
         self.process.send_signal(signal.SIGKILL)
         self.process.wait()
-
-    def cpu_seconds(self):
-        with open(f"/proc/{self.process.pid}/stat", encoding="utf-8") as file:
-            fields = file.read().rpartition(")")[2].split()
-        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
 class Cluster:
@@ -79,9 +74,6 @@ class Cluster:
                            for member in listed)
         self.members[number] = Member(self.program, name, self.directory, old.client, old.peer,
                                       cluster, state="existing")
-
-    def cpu_seconds(self):
-        return sum(member.cpu_seconds() for member in self.members)
 
     def close(self):
         for member in self.members:

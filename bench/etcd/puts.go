@@ -3,7 +3,7 @@
 //
 //	puts -clients 16 -seconds 5 127.0.0.1:2379 ...
 //
-// docs/benchmarking.md shows how to build it.
+// tests/adapters/etcd/build_programs.py builds it.
 package main
 
 import (
@@ -11,7 +11,6 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
-	"io"
 	"os"
 	"sort"
 	"strings"
@@ -85,7 +84,6 @@ func main() {
 	clients := flag.Int("clients", 1, "number of clients, each with one put at a time")
 	seconds := flag.Float64("seconds", 5, "duration")
 	bytes := flag.Int("bytes", 256, "size of a value")
-	pause := flag.Bool("pause", false, "between the writes and the reads, print a line and wait for the end of stdin")
 	flag.Parse()
 	writers := make([]*writer, *clients)
 	for i := range writers {
@@ -110,10 +108,6 @@ func main() {
 	running.Wait()
 	var r result
 	r.Seconds = time.Since(began).Seconds()
-	if *pause {
-		fmt.Println("written")
-		io.Copy(io.Discard, os.Stdin)
-	}
 	var latencies []time.Duration
 	for _, w := range writers {
 		latencies = append(latencies, w.latencies...)

@@ -59,6 +59,9 @@ class ChoiceOfBuildTest(unittest.TestCase):
         self.assertRegex(calls[-2], "^cmake .* --target first_table$")
         self.assertRegex(calls[-1], "^python3 bench/first_table.py /.*/out/benchmark/bench$")
 
+    def test_all_rows_reaches_the_first_table(self):
+        self.assertRegex(self.calls("--all-rows")[-1], "first_table.py .* --all-rows$")
+
     def test_build_measures_nothing(self):
         self.assertRegex(self.calls("--build")[-1], "^cmake .* --target first_table$")
 

@@ -26,21 +26,23 @@ class FirstBenchmarkTest(unittest.TestCase):
         return done.stdout
 
     def test_first_table_has_each_row_or_the_reason_for_its_lack(self):
-        output = self.run_program(f"{ROOT}/tools/benchmark")
+        output = self.run_program(f"{ROOT}/tools/benchmark", "--all-rows")
         report = output[output.rindex("\nHawser "):]
         self.assertRegex(report, r"Hawser [\d.]+ on \d+ cores? of \w")
         self.assertLessEqual(max(map(len, report.splitlines())), 110, report)
-        rows = re.findall(r"^\| (.*?) +\| +([\d.,]+) \| +([\d.,]+) \|.*(?:better|worse|same) \|$",
+        rows = re.findall(r"^\| (.*?) +\| +([\d.,]+) \| +([\d.,]+) \|"
+                          r".*(?:x (?:better|worse) \| +[\d.]+-[\d.]+|not resolved \| +) \|$",
                           report, re.MULTILINE)
         names = "\n".join(name for name, _, _ in rows)
         left_out = " ".join(report.partition("Left out: ")[2].split())
         for row, subject, count in (("outage", "outage", 1), ("per second", "rates", 4),
                                     ("JSON", "compression", 2), ("heartbeat", "heartbeats", 2),
-                                    ("RDMA", "RDMA", 2), ("30 ms path", "long path", 1)):
+                                    ("commits/s", "RDMA", 4), ("30 ms path", "long path", 1)):
             self.assertEqual(names.count(row), 0 if subject in left_out else count, report)
         self.assertEqual(names.count("CPU us"), 2, report)
-        name, ours, theirs = (cell.replace(",", "") for cell in rows[0])
-        self.assertIn("kill -9", name)
+        self.assertIn("RDMA", rows[0][0] + left_out)
+        (crash,) = (row for row in rows if "kill -9" in row[0])
+        _, ours, theirs = (cell.replace(",", "") for cell in crash)
         self.assertLess(float(ours), float(theirs), report)
 
     def test_overview_measures_each_row_and_names_the_winners(self):
@@ -49,7 +51,7 @@ class FirstBenchmarkTest(unittest.TestCase):
         rows = 5 if len(os.sched_getaffinity(0)) > 1 else 3
         self.assertIn("build      opt", output)
         self.assertEqual(output.count("| plain TCP "), rows, output)
-        self.assertRegex(output, rf"plain TCP, Hawser won \d, tied \d and lost \d of {rows} ")
+        self.assertRegex(output, rf"plain TCP, Hawser won \d and lost \d of {rows} ")
         with open(f"{self.directory}/results.json", encoding="utf-8") as file:
             measurements = json.load(file)["measurements"]
         self.assertEqual(len(measurements), 6 * rows * 3)

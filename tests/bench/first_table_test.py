@@ -16,22 +16,27 @@ import first_table  # noqa: E402
 class FirstTableTest(unittest.TestCase):
 
     def test_factor_follows_the_direction_of_the_row(self):
-        time = first_rows.compared("", "", [60, 70, 900], [1900])
-        self.assertEqual(first_table.factor(time), "27x better")
-        self.assertEqual(first_table.factor(time._replace(more_is_better=True)), "27x worse")
-        self.assertEqual(first_table.factor(time._replace(ratio=1.04)), "the same")
-        self.assertEqual(first_table.factor(time._replace(ratio=1.26)), "1.3x worse")
+        time = first_rows.compared("", "", [20, 25, 25, 25, 50], [100] * 5)
+        self.assertEqual(first_table.verdict(time), ("4.0x better", "2.0-5.0"))
+        self.assertEqual(first_table.verdict(time._replace(more_is_better=True))[0], "4.0x worse")
+
+    def test_difference_within_the_range_or_the_control_has_no_factor(self):
+        noisy = first_rows.compared("", "", [9, 23, 23, 23, 28], [10] * 5)
+        steady = first_rows.compared("", "", [23] * 5, [10] * 5)
+        small = first_rows.compared("", "", [103] * 5, [100] * 5)
+        for row in (noisy, small, steady._replace(control=noisy.ratio)):
+            self.assertEqual(first_table.verdict(row), ("not resolved", ""))
 
     def test_ratio_of_turns_ignores_noise_that_both_have_met(self):
-        self.assertEqual(first_rows.paired("", "", [2, 20, 20], [1, 1, 10]).ratio, 2)
+        self.assertEqual(first_rows.compared("", "", [2, 20, 20], [1, 1, 10]).ratio.median, 2)
 
     def test_rows_that_need_namespaces_are_left_out_with_one_reason(self):
         with unittest.mock.patch.dict(os.environ, PATH="/nowhere"):
             answers = {question.subject: first_table.answer(question, pathlib.Path("/nowhere"))
-                       for question in (first_rows.STEPS[0][1], *first_rows.STEPS[2])}
-        answers["CPU time"] = [first_rows.compared("CPU us", "plain TCP", [1234], [3.21])]
+                       for question in first_rows.QUESTIONS[1:3]}
+        answers["CPU time"] = [first_rows.compared("CPU us", "plain TCP", [1234] * 5, [3.21] * 5)]
         text = " ".join(first_table.report(answers, is_busy=False).split())
-        self.assertIn("| CPU us | 1,200 | 3.2 | plain TCP | 380x worse |", text)
+        self.assertIn("| CPU us | 1,200 | 3.2 | plain TCP | 384x worse | 384-384 |", text)
         self.assertIn("Left out: the wait after a brief outage; rates on slow links. Reason: "
                       "this user cannot create network namespaces", text)
 
@@ -48,13 +53,16 @@ class FirstTableTest(unittest.TestCase):
             run("FAILED leader: a write is missing")
         self.assertIn("\nFAILED leader: a write is missing", failure.exception.output)
 
-    def test_heartbeats_on_a_link_that_was_not_full_get_a_note(self):
+    def test_heartbeats_on_a_link_that_was_not_full_get_a_note_and_no_factor(self):
         def report(load):
-            row = first_rows.heartbeat_row(1000, "| contestant | p50 ms | load MB/s |\n|-|-|-|\n"
-                                           f"| hawser | 2 | {load} |\n| two_tcp | 3 | 119 |\n")
+            output = ("| contestant | p50 ms | load MB/s |\n|-|-|-|\n"
+                      f"| hawser | 2 | {load} |\n| two_tcp | 3 | 119 |\n")
+            row = first_rows.heartbeat_row(1000, [output] * 5)
             return " ".join(first_table.report({"": [row]}, is_busy=False).split())
 
         self.assertNotIn("not comparable", report(118))
+        self.assertIn("1.50x better", report(118))
+        self.assertNotIn("x better", report(75))
         self.assertIn("Hawser's data filled 60% of the link, and the baseline's 95%", report(75))
 
 

@@ -9,42 +9,35 @@ import os
 import random
 import signal
 import sys
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from functools import partial
 from pathlib import Path
 
 from draws import plan, report, series
 from driver import network
 from driver.member import Program, Unsupported
-from measuring import contests, entry_files, measurements, results
+from measuring import contests, entry_files, measurements, rate_table, ratios, results, turns
 from measuring.contests import Contest, Raft
-from measuring.results import Column, median, ratio
-from waiting import Broken, NotYet, until
+from measuring.results import Column, median
+from waiting import Broken, NotYet, expect, until
 
 # Five members on a busy machine need the log and the long timeouts of the situations.
 SHORT_FORM = (Contest("4 clients", clients=4),
               Contest("compression", "compression", clients=4, entry_bytes=8192, log=""))
 SHORT_FORM_S = 0.1
 SLOW_LINK_NAMES = {"hawser": "stream", "on": "on", "own": "stock", "zstd": "stock with zstd"}
-TRANSPORTS = ["hawser", "own", "tuned", "on", "zstd"]
+TRANSPORTS = [*rate_table.TRANSPORTS, "on", "zstd"]
+RATE_KINDS = ("writes", "verify", "snapshot")
 
 
 def columns_by_kinds(raft: Raft) -> dict[tuple[str, ...], list[Column]]:
-    """Returns the columns of each table, by the kinds of its contests."""
+    """Returns the columns of each table except that of rates, by the kinds of its contests."""
     def both(title: str, figure: str, digits: int = 0) -> list[Column]:
         return [median(f"{title}: Hawser", "hawser", figure, digits),
                 median(raft.own, "own", figure, digits)]
 
-    names = {"hawser": "Hawser", "own": raft.own, **({"tuned": raft.tuned} if raft.tuned else {})}
-    lost = results.failed_runs(f"failed runs: {', '.join(names.values())}", list(names))
+    lost = results.failed_runs(f"failed runs: Hawser, {raft.own}", ["hawser", "own"])
     return {
-        ("writes", "verify", "snapshot"): [
-            *both("per s", "per_s"), ratio("ratio", "hawser", "per_s"),
-            results.ratio_range("range", "hawser", "per_s"),
-            ratio(f"ratio of {raft.tuned}", "tuned", "per_s"),
-            *both("µs", "p50_us"), ratio("ratio", "hawser", "p50_us"),
-            *both("CPU µs", "cpu_us"), *both("bytes", "bytes"), *both("syncs", "syncs", 2),
-            median("short form, %", "hawser", "short_percent", 1), lost],
         ("slow_link",): [
             median("bytes of an entry", "own", "entry_bytes"),
             *(median(f"{title}: {name}", transport, figure)
@@ -57,7 +50,7 @@ def columns_by_kinds(raft: Raft) -> dict[tuple[str, ...], list[Column]]:
             *both("snapshot, s", "snapshot_s", 1), lost],
         ("compression",): [
             median("CPU µs per entry: 2 followers", "hawser", "cpu_us_2", 1),
-            median("4 followers", "hawser", "cpu_us_4", 1), median("ratio", "hawser", "growth", 2),
+            median("4 followers", "hawser", "cpu_us_4", 1),
             median("compressed, %: 2 followers", "hawser", "compressed_percent_2"),
             median("4 followers", "hawser", "compressed_percent_4"), lost],
         ("heartbeats",): [
@@ -75,17 +68,39 @@ def transports_of(raft: Raft, contest: Contest) -> list[str]:
         return ["hawser", "own"]
     if contest.kind == "heartbeats":
         return ["hawser", "own"] if raft.can_verify else ["hawser"]
-    return ["hawser", "own", "tuned"] if raft.tuned else ["hawser", "own"]
+    tuned = ["tuned"] if raft.can_be_tuned else []
+    return ["hawser", "own", *tuned, *(["again", "rdma"] if contest.takes_turns() else [])]
+
+
+def program_of(arguments: argparse.Namespace, transport: str) -> Program:
+    if transport == "rdma":
+        return turns.over_card(program_of(arguments, "hawser"), arguments.card)
+    path = arguments.member if transport in ("hawser", "on") else arguments.own or arguments.member
+    return Program(arguments.prefix, path, "own" if transport == "again" else transport)
+
+
+def run_in_turns(arguments: argparse.Namespace, contest: Contest,
+                 transports: list[str]) -> list[results.Round]:
+    comparison = turns.Comparison(
+        contests.RAFTS[arguments.raft], {each: program_of(arguments, each) for each in transports},
+        arguments.directory, arguments.starts, arguments.rounds,
+        arguments.seconds or turns.TURN_S, keeps_awake=not arguments.short)
+
+    def complete_run() -> list[results.Round]:
+        rounds = replace(comparison, starts=1).run(contest)
+        expect(all(all(each.values()) for each in rounds), "a turn has failed")
+        return rounds
+
+    print(f"{contest.name}: {', '.join(transports)} take turns", file=sys.stderr)
+    return until("a complete run", complete_run) if arguments.short else comparison.run(contest)
 
 
 def run_contest(arguments: argparse.Namespace, contest: Contest) -> list[results.Round]:
     raft = contests.RAFTS[arguments.raft]
 
     def measure(transport: str) -> results.Figures | None:
-        is_hawser = transport in ("hawser", "on")
-        path = arguments.member if is_hawser else arguments.own or arguments.member
-        setup = measurements.Setup(raft, Program(arguments.prefix, path, transport), contest,
-                                   arguments.seconds, arguments.directory)
+        setup = measurements.Setup(raft, program_of(arguments, transport), contest,
+                                   arguments.seconds or 1, arguments.directory)
         run = partial(measurements.BY_KIND[contest.kind], setup)
         try:
             figures = until("a run without an election", run) if arguments.short else run()
@@ -97,7 +112,11 @@ def run_contest(arguments: argparse.Namespace, contest: Contest) -> list[results
         return figures
 
     transports = [each for each in transports_of(raft, contest) if each in arguments.transports]
-    return results.interleave(transports, arguments.rounds, measure) if transports else []
+    if not transports:
+        return []
+    if contest.takes_turns():
+        return run_in_turns(arguments, contest, transports)
+    return results.interleave(transports, arguments.rounds or ratios.ROUNDS_MIN, measure)
 
 
 def add_draw_arguments(parser: argparse.ArgumentParser) -> None:
@@ -121,7 +140,7 @@ def check_draw_arguments(parser: argparse.ArgumentParser, arguments: argparse.Na
             parser.error(f"--{names[0]} needs --draws")
         return
     if names := given("names", "without", "contest", "entries", "short", "transports", "rounds",
-                      "seconds"):
+                      "seconds", "starts", "card"):
         parser.error(f"the argument {names[0]} is for contests; draws have --fix and --repeats")
     if min(arguments.draws, arguments.jobs, arguments.repeats) < 1:
         parser.error("--draws, --jobs and --repeats must be at least 1")
@@ -129,6 +148,30 @@ def check_draw_arguments(parser: argparse.ArgumentParser, arguments: argparse.Na
         arguments.fix = plan.parse(contests.RAFTS[arguments.raft], arguments.fix)
     except ValueError as error:
         parser.error(f"--fix: {error}")
+
+
+def add_method_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--transports", nargs="+", choices=TRANSPORTS, default=TRANSPORTS,
+                        help="own is the stock transport, again its control, and hawser is gRPC")
+    parser.add_argument("--card", type=lambda text: Path(text).absolute(), metavar="LIBRARY",
+                        help="libhawser_card.so, for the transport rdma")
+    parser.add_argument("--starts", type=int, default=turns.STARTS,
+                        help="how often clusters that take turns start (default: %(default)s)")
+    parser.add_argument("--rounds", type=int,
+                        help=f"turns of each transport after a start (default: {turns.ROUNDS} to "
+                             f"{turns.ROUNDS_MAX}), or its runs elsewhere ({ratios.ROUNDS_MIN})")
+    parser.add_argument("--seconds", type=float,
+                        help=f"the duration of a turn (default: {turns.TURN_S}), or of a run (1)")
+
+
+def check_method_arguments(parser: argparse.ArgumentParser, arguments: argparse.Namespace) -> None:
+    for name in ("starts", "rounds", "seconds"):
+        if (value := getattr(arguments, name)) is not None and value <= 0:
+            parser.error(f"--{name} must be more than 0")
+    if not arguments.card and arguments.transports is TRANSPORTS:
+        arguments.transports = [each for each in TRANSPORTS if each != "rdma"]
+    if "rdma" in arguments.transports and not (arguments.card and arguments.card.is_file()):
+        parser.error("the transport rdma needs --card with the file libhawser_card.so")
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -170,9 +213,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--entries", type=entries, metavar="FILE",
                         help="run the contest on a slow link with the entries of this file")
     parser.add_argument("--short", action="store_true", help="run the contests of CI")
-    parser.add_argument("--transports", nargs="+", choices=TRANSPORTS, default=TRANSPORTS)
-    parser.add_argument("--rounds", type=int, default=5, help="runs of each transport")
-    parser.add_argument("--seconds", type=float, default=1, help="the duration of a run")
+    add_method_arguments(parser)
     parser.add_argument("--directory", type=path, default=os.environ.get("TMPDIR") or "/var/tmp",
                         help="for logs and snapshots; it should be on a disk")
     parser.add_argument("--json", type=path, metavar="FILE", help="write the figures of all runs")
@@ -181,8 +222,7 @@ def parse_arguments() -> argparse.Namespace:
     check_draw_arguments(parser, arguments)
     if arguments.raft == "etcd" and not arguments.own and arguments.transports != ["hawser"]:
         parser.error("the build of etcd's member decides its transport, so --own is needed")
-    if arguments.seconds <= 0:
-        parser.error("--seconds must be more than 0")
+    check_method_arguments(parser, arguments)
     if arguments.entries:
         if not contests.RAFTS[arguments.raft].takes_entries:
             parser.error("--entries is for hashicorp and etcd")
@@ -236,6 +276,8 @@ def main() -> int:
                 print(f"FAILED {contest.name}: {error!r}", file=sys.stderr)
     except KeyboardInterrupt:
         print("interrupted", file=sys.stderr)
+    if rates := {each.name: done[each] for each in done if each.kind in RATE_KINDS and done[each]}:
+        print(rate_table.table(rates))
     for kinds, columns in columns_by_kinds(contests.RAFTS[arguments.raft]).items():
         if rows := {contest.name: done[contest] for contest in done if contest.kind in kinds}:
             print(results.table(columns, rows))

@@ -2,12 +2,13 @@
 """Measures how long clients wait after kill -9 of the leader, for tools/benchmark.
 
 This is the case `kill` of `failover.py waits` on loopback, so it needs no network namespaces.
-MEMBER has no admin server, and its Raft does not forward writes. The JSON has the waits in ms
-of the clients of the surviving members, for the variants "fast" and "own".
+MEMBER has no admin server, and its Raft does not forward writes. The JSON has the median wait in
+ms at the surviving members after each fault, for the variants "fast" and "own".
 """
 
 import argparse
 import json
+import statistics
 from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
@@ -23,7 +24,8 @@ def measure(program: Program, count: int, offset: int) -> list[float]:
     setup = Setup(program, tls=False,
                   make_host=lambda number: network.host_with_free_port(offset + number))
     faults = waits.measure(program.transport, setup, pauses.KINDS["kill"], count, forwards=False)
-    return [wait.ms for fault in faults for wait in fault if wait.member == SURVIVING]
+    return [statistics.median(wait.ms for wait in fault if wait.member == SURVIVING)
+            for fault in faults]
 
 
 def main() -> None:

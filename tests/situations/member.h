@@ -87,7 +87,7 @@ inline void SetOption(const std::string& name, const std::string& value, Options
 #if __has_include("hawser/transport/election.h")  // Version 0.1 has neither.
   flags["merge_runs"] = &options->merge_runs;
 #endif
-  const std::map<std::string, uint32_t*> numbers = {
+  std::map<std::string, uint32_t*> numbers = {
       {"append_queue_messages_max", &options->tuning.append_queue_messages_max},
       {"codec_groups_max", &options->tuning.codec_groups_max},
       {"grpc_frame_bytes_max", &options->tuning.grpc_frame_bytes_max},
@@ -103,6 +103,7 @@ inline void SetOption(const std::string& name, const std::string& value, Options
       {"leased_bytes_max", &options->leased_bytes_max}};
 #if HAWSER_VERSION_NUMBER >= 202
   large_numbers["memory_bytes_max"] = &options->memory_bytes_max;
+  numbers["rdma_spin_us_max"] = &options->tuning.rdma_spin_us_max;
 #endif
   if (flags.count(name) != 0) {
     *flags.at(name) = value == "true";
@@ -110,6 +111,10 @@ inline void SetOption(const std::string& name, const std::string& value, Options
     *numbers.at(name) = static_cast<uint32_t>(std::stoul(value));
   } else if (large_numbers.count(name) != 0) {
     *large_numbers.at(name) = std::stoull(value);
+  } else if (name == "rdma_listen_address") {
+    options->rdma_listen_address = value;
+  } else if (name == "link_policy" && value == "rdma") {
+    options->link_policy = LinkPolicy::kRdma;
   } else if (name != kTokenOption) {
     Die("MEMBER_OPTIONS has the unknown option " + name);
   }
@@ -119,6 +124,7 @@ struct CommandLine {
   CommandLine(int argc, char** argv) {
     if (argc < 6) Die("usage: member hawser|own ID ADDRESS DIRECTORY MODE ID=ADDRESS...");
     over_hawser = std::strcmp(argv[1], "hawser") == 0;
+    is_tuned = std::strcmp(argv[1], "tuned") == 0;
     id = std::stoi(argv[2]);
     address = argv[3];
     directory = argv[4];
@@ -169,6 +175,7 @@ struct CommandLine {
   }
 
   bool over_hawser;
+  bool is_tuned;
   int id;
   std::string address;
   std::string directory;

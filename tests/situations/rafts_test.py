@@ -85,6 +85,7 @@ class Cluster(Installation):
 class Adapter(Cluster):
     """The tests for a Raft that has a transport of its own."""
     contest_flags: tuple[str, ...] = ()
+    compared: tuple[str, ...] = ("stock", "stock again", "stock, tuned", "gRPC")
 
     def test_situations(self) -> None:
         self.situations("--short")
@@ -92,8 +93,10 @@ class Adapter(Cluster):
     def test_contests_give_numbers(self) -> None:
         output = self.drive("compare.py", self.raft, self.prefix, self.member, "--short",
                             *self.contest_flags)
-        for contest in ("4 clients", "compression"):
-            self.assertRegex(output, rf"(?m)^\| {contest}( \| [\d.]+){{4,}} \|$")
+        self.assertRegex(output, r"(?m)^\| compression( \| [\d.]+){4} \|$")
+        for transport in self.compared:
+            self.assertRegex(
+                output, rf"(?m)^\| 4 clients \| {transport} \| [1-9]\d*.*( \| [\d.]+){{4}}")
 
 
 class OnCard(Cluster):
@@ -136,7 +139,7 @@ class Hashicorp(Adapter, OnCard, WithLeaseReads):
 class Etcd(Adapter, WithLeaseReads):
     raft, programs = "etcd", "tests/adapters/etcd/programs"
     soak_flags, soak_properties = ("--seed=29",), "TLS.*host names.*memory_bytes_max"
-    contest_flags = ("--transports=hawser",)
+    contest_flags, compared = ("--transports=hawser",), ("gRPC",)
 
 
 class Openraft(Adapter, OnCard):
@@ -163,6 +166,7 @@ class Nuraft(Adapter):
 class Libraft(Adapter):
     raft, programs = "libraft", "tests/situations/programs"
     soak_flags, soak_properties = ("--seed=23",), "fast_election=direct.*memory_bytes_max"
+    contest_flags, compared = (CARD,), ("stock", "stock again", "gRPC", "RDMA")
 
     def pauses(self, command: str, *arguments: str) -> list[dict]:
         results = Path(self.scratch, "pauses.json")

@@ -27,7 +27,7 @@ CRATE_FEATURES = {OLDEST: "alpha,old-adapter", "b5172b0": "alpha"}
 # Up to this release, the adapter needs get_extra_flags, which NuRaft 3.0.0 lacks.
 LAST_WITHOUT_NURAFT_3_0 = "d159e3a"
 
-MEMBER_SOURCES = ("tests/situations", "examples/many_groups", "bench/openraft")
+MEMBER_SOURCES = ("tests/situations", "examples/many_groups")
 # The member of openraft shares this file with the adapter.
 PACE = "adapters/rust/hawser-openraft/src/pace.rs"
 # The example for raft-rs is its adapter, and needs the crate of its own time. This commit has
@@ -36,7 +36,7 @@ EXAMPLE, EXAMPLE_COMMIT = "examples/many_groups/src", "72ba95b"
 # The files and directories of this checkout from which the member of each Raft is built.
 _HEADERS = ("tests/situations/entries.h", "tests/situations/member.h")
 _CRATES = ("tests/situations/openraft", "tests/situations/raft_rs", "examples/many_groups",
-           "bench/openraft", PACE, "tests/situations/Cargo.lock", "tests/situations/Cargo.toml")
+           PACE, "tests/situations/Cargo.lock", "tests/situations/Cargo.toml")
 INPUTS = {"hashicorp": ("tests/situations/hashicorp",),
           "etcd": ("tests/situations/etcd", "adapters/etcd/overlay.py"),
           "libraft": ("tests/situations/libraft", *_HEADERS),
@@ -92,7 +92,7 @@ def _library_of_nuraft() -> list[Path]:
 
 def digest_of_member(raft: str) -> str:
     """Returns a digest of what a member program is built from, apart from the release."""
-    suffixes = (".cc", ".h", ".go", ".mod", ".sum", ".rs", ".toml")
+    suffixes = (".cc", ".h", ".go", ".mod", ".sum", ".rs", ".proto", ".toml")
     paths = _library_of_nuraft() if raft == "nuraft" else []
     for top in (ROOT / name for name in (*INPUTS[raft], *SCRIPTS)):
         paths += [top] if top.is_file() else sorted(

@@ -24,7 +24,7 @@ ENTRY_BYTES = 64 << 10
 # More than the path and its queue hold.
 DEPTH = 16
 # How two flows divide a link varies much, so each transport has several runs.
-RUNS = 3
+RUNS = 5
 SECONDS = 6
 TCP_LISTEN = "0A"
 

@@ -95,10 +95,13 @@ class ReferencesTest(unittest.TestCase):
                       "([rdma.md](rdma.md)). |\n", page)
 
     def test_printed_tables_reach_results_and_readme(self) -> None:
-        self.assertIn("| NuRaft: 16 clients | 12,300 | 24,700 | 0.5 (0.4 to 0.6) |", page_with(
+        page = page_with(
             "bench/RESULTS.md", "rates_nuraft", r"(?s)\| contest .*",
-            "| contest | per s: Hawser | asio | ratio | range |\n|---|--:|--:|--:|--:|\n"
-            "| 16 clients | 12345 | 24690 | 0.50 | 0.40 to 0.60 |\n"))
+            "| contest | transport | per s | ratio (range) | p50 µs | p99 µs | CPU µs |\n|---|\n"
+            "| 16 clients | stock | 24690 |  | 1 | 2 | 3 |\n"
+            "| 16 clients | gRPC | 12345 | 0.50 (0.40 to 0.60) | 4 | 5 | 6 |\n")
+        self.assertIn("| NuRaft: 16 clients | 24,700 |  |  | 0.50 (0.40 to 0.60) |  |", page)
+        self.assertIn("| NuRaft: 16 clients | 1 / 2 / 3 |  | 4 / 5 / 6 |  |", page)
         readme = page_with("README.md", "waits_libraft", r"(kill \| 3 \| surviving \|)[^|]*",
                            r"\1 1234 (9999) ")
         self.assertRegex(readme, r"fast_election=direct.* \| 1,200 \(\d+ of \d+\) \|\n")
@@ -107,25 +110,25 @@ class ReferencesTest(unittest.TestCase):
 
     def test_failed_runs_and_caveats_are_shown(self) -> None:
         page = page_with("bench/RESULTS.md", "rates_nuraft", r"(?s)\n\| contest .*",
-                         "caveat: in a storm\n\n| contest | failed runs: Hawser, asio |\n"
-                         "|---|--:|\n| 1 client | 3, 0 |\n")
-        self.assertIn("NuRaft: 1 client had failed runs: Hawser, asio: 3, 0.", page)
+                         "caveat: in a storm\n\n| contest | transport | failed runs |\n"
+                         "|---|--:|\n| 1 client | gRPC | 3 |\n")
+        self.assertIn("NuRaft: 1 client had 3 failed runs (gRPC).", page)
         self.assertRegex(page, r"Not reliable:.* in a storm")
 
     def test_edited_result_is_refused(self) -> None:
         for old, new in (("command: ", "command: nice "), ("date: 2", "date: 3"), ("| 64", "| 65"),
                          ("checksum: ", "")):
             with self.subTest(old), self.assertRaisesRegex(ValueError, "was edited"):
-                page_after_change("bench/RESULTS.md", "bench/results/card_etcd.txt", old, new)
+                page_after_change("bench/RESULTS.md", "bench/results/rates_etcd.txt", old, new)
 
     def test_copied_result_is_refused(self) -> None:
         with self.assertRaisesRegex(ValueError, "was edited"):
             stored_results.load(lambda _: read("bench/results/first_table.txt"), "card")
 
-    def test_other_version_or_machine_is_refused(self) -> None:
+    def test_other_version_or_two_machines_in_a_table_are_refused(self) -> None:
         for field in ("version", "machine"):
             with self.subTest(field), self.assertRaisesRegex(ValueError, "must not be mixed"):
-                page_with("bench/RESULTS.md", "codec", f"\n{field}: ", f"\n{field}: 1")
+                page_with("bench/RESULTS.md", "rates_etcd", f"\n{field}: ", f"\n{field}: 1")
 
     def test_readme_has_three_generated_blocks_that_fit_the_page(self) -> None:
         blocks = dict(re.findall(r"<!-- (\w+): begin -->\n(.*?)<!-- \1: end -->",

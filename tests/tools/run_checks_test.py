@@ -78,7 +78,7 @@ class ArgumentsTest(unittest.TestCase):
         self.assertIn("unknown argument cobol", result.stderr)
 
     def test_target_that_one_part_leaves_out_runs_with_its_own_part(self):
-        for names in (["core", "packaging"], ["integration", "libraft"], ["libraft", "go"]):
+        for names in (["core", "packaging"], ["bench", "packaging"], ["libraft", "go"]):
             patterns = parts.patterns_of(parts.named(names))
             left_out = parts.named(names[:1])[0].without[0]
             self.assertLess(patterns.index(f"-{left_out}"), patterns.index(left_out))

@@ -1,6 +1,6 @@
 """Makes the tables about the transport alone in bench/RESULTS.md and the README."""
 
-from stored_results import FIRST, Read, find, footer, load, ratio, rounded, table, whole
+from stored_results import FIRST, Read, find, footer, load, rounded, table, whole
 
 # The words for the rows of each table, by the first cells of the rows that the benchmark prints.
 _TRANSPORTS = {
@@ -31,7 +31,7 @@ _CARD = {
 
 
 def origin(read: Read) -> str:
-    return f"All results are of {load(read, FIRST).origin}.\n"
+    return f"All results are of version {load(read, FIRST).version}. Tables name their machine.\n"
 
 
 def first_table(read: Read) -> str:
@@ -42,11 +42,11 @@ def first_table(read: Read) -> str:
 def commits(read: Read) -> str:
     result = load(read, "commits")
     return table(
-        ("entries and transport", "p50 µs", "p99 µs", "entries/s", "ratio to plain TCP",
+        ("entries and transport", "p50 µs", "its range", "p99 µs", "entries/s",
          "CPU µs per entry", "bytes per entry"),
         ([f"{workload}: {_TRANSPORTS[row['contestant']]}",
-          *(rounded(row[title]) for title in ("p50 us", "p99", "entries/s")),
-          ratio(row["entries/s"], find(rows, "tcp")["entries/s"]), rounded(row["CPU s/M"]),
+          rounded(row["p50 us"]), row["min-max"].replace("-", " to "),
+          *(rounded(row[title]) for title in ("p99", "entries/s", "CPU s/M")),
           whole(row["B/entry"])]
          for workload, rows in zip(_WORKLOADS, result.tables, strict=True)
          for row in rows)) + footer(result)

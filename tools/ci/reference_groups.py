@@ -16,8 +16,10 @@ def raft_rs(read: Read) -> str:
         rate = find(rows, "commits/s")
         cpu = find(rows, "CPU time of all nodes for a commit, µs")
         groups = next(iter(rate)).split()[0]  # The title of the first column begins with it.
+        low, high = map(float, rate["range"].split(" to "))
+        factor = "not resolved" if low <= 1 <= high else f"{float(rate['Hawser / gRPC']):.2f}"
         return [whole(groups), rounded(rate["Hawser"]), rounded(rate["gRPC"]),
-                tenths(f"{rate['Hawser / gRPC']} ({rate['range']})"), rounded(cpu["Hawser"]),
+                f"{factor} ({low:.2f} to {high:.2f})", rounded(cpu["Hawser"]),
                 rounded(cpu["gRPC"])]
 
     result = load(read, "groups_raft_rs")

@@ -3,14 +3,15 @@
 import re
 from typing import Callable, Iterable, Iterator, Sequence
 
-from stored_results import (Read, Row, Stored, caveat, find, first_cell, footer, load, ratio,
-                            rounded, table, tenths, whole)
+from stored_results import (Read, Row, Stored, caveat, find, first_cell, footer, load, rounded,
+                            table, whole)
 
 # The titles of the Rafts, by their names in tests/situations and bench/results.
 _RAFTS = {"hashicorp": "hashicorp/raft", "etcd": "etcd", "openraft": "openraft",
           "nuraft": "NuRaft", "libraft": "C-Raft"}
 _VARIANTS = {"own": "stock transport, default timers", "tuned": "stock transport, tuned timers",
              "fast": "Hawser, `fast_election=direct`"}
+_TRANSPORTS = ("stock", "stock again", "stock, tuned", "gRPC", "RDMA")
 
 
 def _load_all(read: Read, kind: str, names: Iterable[str] = _RAFTS) -> dict[str, Stored]:
@@ -21,10 +22,6 @@ def _load_all(read: Read, kind: str, names: Iterable[str] = _RAFTS) -> dict[str,
 def _figures(row: Row, *titles: str) -> list[str]:
     """Returns rounded cells. A cell is empty if its runs have failed, or do not apply."""
     return [rounded(row[title]).removesuffix(".0") if row.get(title) else "" for title in titles]
-
-
-def _ratio_with_range(row: Row, median: str, ends: str) -> str:
-    return tenths(f"{row[median]} ({row[ends]})" if row.get(ends) else row.get(median, ""))
 
 
 def _contests(results: dict[str, Stored], titles: Sequence[str],
@@ -38,24 +35,42 @@ def _contests(results: dict[str, Stored], titles: Sequence[str],
             + footer(*results.values()))
 
 
-def _rates(read: Read, names: Iterable[str]) -> str:
-    def cells(row: Row) -> list[str]:
-        tuned = "".join(cell for title, cell in row.items() if title.startswith("ratio of "))
-        return [*_figures(row, "per s: Hawser", "per s: own"),
-                _ratio_with_range(row, "ratio", "range"), tenths(tuned),
-                *_figures(row, "µs: Hawser", "µs: own", "bytes: Hawser", "bytes: own")]
-
-    return _contests(_load_all(read, "rates", names), (
-        "workload", "per second: Hawser", "stock", "ratio (range)", "ratio of stock, tuned",
-        "median latency, µs: Hawser", "stock", "bytes: Hawser", "stock"), cells)
+def _rates(results: list[tuple[str, Stored]], of_pairs: bool) -> str:
+    """Returns the ratios and the costs of the workloads with two members, or of all others."""
+    workloads: dict[str, dict[str, Row]] = {}
+    failed = ""
+    for raft, result in results:
+        for row in result.tables[0]:
+            if row["contest"].startswith("2 members") != of_pairs:
+                continue
+            name = f"{raft}: {row['contest'].removeprefix('2 members, ')}"
+            workloads.setdefault(name, {each: {} for each in _TRANSPORTS})[row["transport"]] = row
+            if row.get("failed runs"):
+                failed += f"\n{name} had {row['failed runs']} failed runs ({row['transport']}).\n"
+    ratios = table(("workload", "stock, per second", *_TRANSPORTS[1:]), (
+        [name, *_figures(rows["stock"], "per s"),
+         *(rows[each].get("ratio (range)", "") for each in _TRANSPORTS[1:])]
+        for name, rows in workloads.items()))
+    shown = [each for each in _TRANSPORTS if each != "stock again"]
+    costs = table(("µs for a commit: p50 / p99 / CPU time of all members", *shown), (
+        [name, *(" / ".join(filter(None, _figures(rows[each], "p50 µs", "p99 µs", "CPU µs")))
+                 for each in shown)]
+        for name, rows in workloads.items() if rows["stock"].get("CPU µs")))
+    return f"{ratios}\n{costs}{failed}{footer(*(result for _, result in results))}"
 
 
 def rates(read: Read) -> str:
-    return _rates(read, (name for name in _RAFTS if name != "libraft"))
+    results = _load_all(read, "rates", (name for name in _RAFTS if name != "libraft"))
+    return _rates([*results.items(), *_load_all(read, "runs", ("hashicorp",)).items()],
+                  of_pairs=False)
 
 
 def libraft(read: Read) -> str:
-    return _rates(read, ("libraft",))
+    return _rates(list(_load_all(read, "rates", ("libraft",)).items()), of_pairs=False)
+
+
+def over_card(read: Read) -> str:
+    return _rates(list(_load_all(read, "rates").items()), of_pairs=True)
 
 
 def compression(read: Read) -> str:
@@ -64,15 +79,11 @@ def compression(read: Read) -> str:
     def cells(row: Row) -> list[str]:
         pairs = (_figures(row, f"per s: {name}", f"bytes: {name}") for name in names)
         return [*_figures(row, "bytes of an entry"),
-                *(rate and f"{rate} ({size})" for rate, size in pairs),
-                *(ratio(row["per s: stream"], row[f"per s: {name}"])
-                  if row.get("per s: stream") and row.get(f"per s: {name}") else ""
-                  for name in names[:2])]
+                *(rate and f"{rate} ({size})" for rate, size in pairs)]
 
     return _contests(_load_all(read, "compression", ("hashicorp", "etcd")), (
         "commits/s (bytes on the network for a commit)", "bytes of an entry", "stock",
-        "stock with zstd", "Hawser, `on`", "Hawser, `stream`", "`stream` / stock",
-        "`stream` / stock with zstd"), cells)
+        "stock with zstd", "Hawser, `on`", "Hawser, `stream`"), cells)
 
 
 def recovery(read: Read) -> str:
@@ -81,18 +92,6 @@ def recovery(read: Read) -> str:
     return _contests(_load_all(read, "recovery", ("hashicorp", "etcd", "libraft")), (
         "case", "median commit, ms: Hawser", "stock", "p90 ms: Hawser", "stock",
         "s for the snapshot: Hawser", "stock"), lambda row: _figures(row, *titles))
-
-
-def over_card(read: Read) -> str:
-    def cells(row: Row) -> list[str]:
-        return [*_figures(row, "per s: own"),
-                *(_ratio_with_range(row, f"ratio of {link}", f"range of {link}")
-                  for link in ("gRPC", "RDMA")),
-                *(tenths(row.get(f"sleeps: {link}", "")) for link in ("own", "gRPC", "RDMA"))]
-
-    return _contests(_load_all(read, "card"), (
-        "workload", "commits/s, stock transport", "ratio (range): gRPC", "emulated RDMA card",
-        "sleeps for a commit: stock", "gRPC", "RDMA"), cells)
 
 
 def _wait(result: Stored, fault: str, variant: str) -> str:

@@ -7,7 +7,7 @@ from typing import Callable, Iterable, NamedTuple, Sequence
 Read = Callable[[str], str]
 Row = dict[str, str]
 
-# All results must have the version and the machine of this one.
+# All results must have the version of this one.
 FIRST = "first_table"
 
 # In the tables of tests/situations, a column with such a title belongs to the column before it.
@@ -20,7 +20,8 @@ _TABLE = re.compile(r"^\|.*\n\|[-:|]+\n(?:\|.*\n(?!\|[-:|]+\n))*", re.MULTILINE)
 class Stored(NamedTuple):
     commands: list[str]
     date: str
-    origin: str  # The version and the machine.
+    version: str
+    machine: str
     caveats: list[str]
     text: str
     tables: list[list[Row]]
@@ -58,17 +59,16 @@ def _parse(read: Read, name: str) -> Stored:
     def values(field: str) -> list[str]:
         return re.findall(f"^{field}: (.*)", head, re.MULTILINE)
 
-    return Stored(values("command"), values("date")[0],
-                  f"version {values('version')[0]} on {values('machine')[0]}", values("caveat"),
-                  text, tables_in(text))
+    return Stored(values("command"), values("date")[0], values("version")[0], values("machine")[0],
+                  values("caveat"), text, tables_in(text))
 
 
 def load(read: Read, name: str) -> Stored:
-    """Raises ValueError if the result was edited, or has another version or machine than FIRST."""
+    """Raises ValueError if the result was edited, or has another version than FIRST."""
     result, first = _parse(read, name), _parse(read, FIRST)
-    if result.origin != first.origin:
-        raise ValueError(f"the stored results must not be mixed: {name} is of {result.origin}, and "
-                         f"{FIRST} of {first.origin}; run bench/rerun.py")
+    if result.version != first.version:
+        raise ValueError(f"the stored results must not be mixed: {name} is of {result.version}, "
+                         f"and {FIRST} of {first.version}; run bench/rerun.py")
     return result
 
 
@@ -100,10 +100,6 @@ def tenths(text: str) -> str:
     return re.sub(r"\d+\.\d+", lambda number: f"{float(number[0]):.1f}", text)
 
 
-def ratio(numerator: "str | float", denominator: "str | float") -> str:
-    return f"{float(numerator) / float(denominator):.1f}"
-
-
 def table(titles: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
     """Returns a table in Markdown with names in its first column, and numbers in the others."""
     head, *lines = (f"| {' | '.join(cells)} |\n" for cells in (titles, *rows))
@@ -129,8 +125,12 @@ def caveat(*results: Stored) -> str:
 
 
 def footer(*results: Stored) -> str:
-    """Returns when results were measured, and their commands."""
+    """Returns when and where the results of one table were measured, and their commands."""
+    machine, *others = sorted({result.machine for result in results})
+    if others:
+        raise ValueError(f"the results of a table must not be mixed: some are of {machine}, and "
+                         f"some of {others[0]}; run bench/rerun.py for all its Rafts")
     dates = " and ".join(sorted({result.date for result in results}))
     commands = "".join(code_block(command) for result in results for command in result.commands)
-    return (f"{caveat(*results)}\n<details><summary>The commands, run on {dates}</summary>\n\n"
-            f"{commands}\n</details>\n\n")
+    return (f"{caveat(*results)}\n<details><summary>The commands, run on {dates} on {machine}"
+            f"</summary>\n\n{commands}\n</details>\n\n")

@@ -9,7 +9,7 @@ import installed  # noqa: E402
 import toolchains  # noqa: E402
 from builds import Build  # noqa: E402
 
-MODULES = ("adapters/go", "adapters/go/hashicorp", "bench/hashicorp", "tests/bench/card/go",
+MODULES = ("adapters/go", "adapters/go/hashicorp", "tests/bench/card/go",
            "tests/situations/hashicorp", "tests/situations/porcupine")
 
 
@@ -29,7 +29,6 @@ def build(out: str, sources: str, prefix: str) -> None:
     run("adapters/go/hashicorp", *test, f"{out}/hashicorp_test", ".")
     # The adapter's module selects the oldest supported version, and the member's the latest.
     run("tests/situations/hashicorp", *test, f"{out}/latest_hashicorp_test", "hawser/hashicorp")
-    run("bench/hashicorp", "go", "build", "-ldflags=-w", ".")
     run("tests/bench/card/go", "go", "build", "-ldflags=-w", "-o", f"{out}/follower", ".")
     Build(Path(sources), Path(out), Path(prefix)).build_member("hashicorp")
 

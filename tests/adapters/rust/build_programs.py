@@ -22,9 +22,8 @@ def copy_program(artifact: dict, out: str) -> None:
     directory = f"{out}/tests" if artifact["profile"]["test"] else out
     os.makedirs(directory, exist_ok=True)
     name = os.path.basename(path) if artifact["profile"]["test"] else artifact["target"]["name"]
-    # The situations know a member by the name of its Raft, and the benchmark by its own name.
-    for each in {name, name.removesuffix("-member")}:
-        shutil.copy(path, os.path.join(directory, each))
+    # The situations know a member by the name of its Raft.
+    shutil.copy(path, os.path.join(directory, name.removesuffix("-member")))
 
 
 def cargo(command: tuple[str, ...], workspace: str, environment: dict[str, str], out: str) -> None:
@@ -38,7 +37,7 @@ def cargo(command: tuple[str, ...], workspace: str, environment: dict[str, str],
 
 
 def build(out: str, sources: str, prefix: str) -> None:
-    installed.copy_sources(sources, "adapters/rust", "bench/openraft", "examples/many_groups",
+    installed.copy_sources(sources, "adapters/rust", "examples/many_groups",
                            "tests/bench/card", "tests/lease", "tests/situations")
     crates, members = f"{sources}/adapters/rust", f"{sources}/tests/situations"
     environment = toolchains.cargo_environment(prefix)

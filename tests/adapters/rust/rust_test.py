@@ -1,4 +1,4 @@
-"""Runs the tests, the examples and the benchmark of the crates with an installed Hawser."""
+"""Runs the tests and the examples of the crates with an installed Hawser."""
 
 import os
 import shutil
@@ -20,7 +20,6 @@ class RustTest(unittest.TestCase):
         cls.addClassCleanup(shutil.rmtree, cls.scratch)
         cls.environment = {**toolchains.environment_for(installed.make_prefix(cls.scratch)),
                            "HAWSER_SELF_CHECK": "1", "MANY_GROUPS": f"{PROGRAMS}/many-groups",
-                           "CARGO_MANIFEST_DIR": os.path.abspath("bench/openraft"),
                            "HAWSER_DIGEST": installed.digest_of("adapters/rust")}
 
     def output_of(self, program: str, *arguments: str, timeout: float = 120) -> str:
@@ -48,9 +47,6 @@ class RustTest(unittest.TestCase):
 
     def test_example_of_openraft(self) -> None:
         self.assertIn("server 3 has applied all entries\n", self.output_of("three_servers"))
-
-    def test_benchmark_starts(self) -> None:
-        self.assertIn("| snapshot |", self.output_of("openraft-bench", "0"))  # No rounds.
 
     def test_no_message_on_the_card_waits_for_a_timer(self) -> None:
         installed.run(["tests/bench/card/sweep_program", f"{PROGRAMS}/card-follower"],

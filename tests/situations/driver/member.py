@@ -49,6 +49,9 @@ class Program:
     variables: dict[str, str] = field(default_factory=dict)  # Of the environment.
     has_names: bool = False  # The Raft knows the members by host names.
     reports_fields: bool = False
+    options: dict[str, str] = field(default_factory=dict)  # Further options of Hawser.
+    rdma_addresses: tuple[str, ...] = ()  # The members use them in turn.
+    cores: tuple[set[int], ...] = ()  # Where each member starts; by default anywhere.
 
 
 class Status(NamedTuple):
@@ -154,6 +157,9 @@ class Member:
             str(self.directory), mode, *(f"{each.number}={each.address}" for each in members))
         if self.hosts_file:
             command = self.hosts_file.around(command)
+        if self.program.cores:
+            cores = ",".join(map(str, self.program.cores[self.number - 1]))
+            command = ["taskset", "--cpu-list", cores, *command]
         libraries = [str(self.program.prefix / "lib"), os.environ.get("LD_LIBRARY_PATH", "")]
         environment = {**os.environ, "TMPDIR": str(self.temporary),
                        "LD_LIBRARY_PATH": ":".join(filter(None, libraries)),
@@ -161,6 +167,8 @@ class Member:
                        "MEMBER_COMPRESSION": self.program.compression,
                        **(self.program.card.environment() if self.program.card else {}),
                        **self.program.variables}
+        if options := self._options():
+            environment["MEMBER_OPTIONS"] = f"{environment.get('MEMBER_OPTIONS', '')} {options}"
         if self.program.fast_election != "off":
             environment["MEMBER_FAST_ELECTION"] = self.program.fast_election
         if self.program.election_ms:
@@ -175,6 +183,12 @@ class Member:
             self.field_files.append(fields)
             environment["MEMBER_FIELDS"] = str(fields)
         self.process = Process(command, environment, self.log)
+
+    def _options(self) -> str:
+        options = dict(self.program.options)
+        if addresses := self.program.rdma_addresses:
+            options["rdma_listen_address"] = f"{addresses[(self.number - 1) % len(addresses)]}:0"
+        return " ".join(f"{name}={value}" for name, value in options.items())
 
     @property
     def pid(self) -> int:

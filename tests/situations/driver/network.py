@@ -73,8 +73,8 @@ def _received_bytes(pid: int, device: str) -> int:
 class LoopbackHost:
     """A port on the loopback device of the driver."""
 
-    def __init__(self, number: int, ip: str = "127.0.0.1") -> None:
-        self.ip = ip
+    def __init__(self, number: int) -> None:
+        self.ip = "127.0.0.1"
         self.address = f"{self.ip}:{RAFT_PORT + number}"
         self.listen_address = self.address
         self.admin_address = f"127.0.0.1:{RAFT_PORT + number + ADMIN_PORT_OFFSET}"

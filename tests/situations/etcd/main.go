@@ -103,7 +103,8 @@ func hawserEnvironment(c commandLine) string {
 		options = append(options, "listen_address="+withNextPort(c.listenAddress()),
 			"advertised_addresses="+withNextPort(c.address))
 	}
-	if os.Getenv("HAWSER_CARD") != "" { // On etcd's port, Hawser uses RDMA only on request.
+	// On etcd's port, Hawser uses RDMA only on request.
+	if os.Getenv("HAWSER_CARD") != "" && c.hawserOptions()["rdma_listen_address"] == "" {
 		options = append(options, "rdma_listen_address=0.0.0.0:0")
 	}
 	return strings.Join(options, " ")

@@ -25,7 +25,7 @@ func overLayer(c commandLine, config *raft.NetworkTransportConfig, advertised ne
 	maps.DeleteFunc(options, func(name, _ string) bool {
 		return strings.HasPrefix(name, "tls_") || name == "allow_insecure_network"
 	})
-	if os.Getenv("HAWSER_CARD") != "" {
+	if os.Getenv("HAWSER_CARD") != "" && options["rdma_listen_address"] == "" {
 		options["rdma_listen_address"] = c.listenAddress()
 	}
 	return must(hashicorp.NewOver(config, hawser.Options{Cluster: "situations", More: options}))

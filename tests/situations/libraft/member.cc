@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "hawser/adapters/libraft/raft_io.h"
+#include "hawser/transport/transport.h"
 #include "tests/situations/entries.h"
 #include "tests/situations/libraft/memory_log.h"
 #include "tests/situations/libraft/slow_disk.h"
@@ -145,6 +146,7 @@ class Member {
   void Remove(const Request& request);
   void Snapshot(const Request& request);
   void Trim(const Request& request);
+  void Links(const Request& request);
   void HandOver();
   // Closes the input, and then the server, outside of the callbacks of libraft.
   void Stop();
@@ -283,6 +285,8 @@ void Member::Handle(const Request& request) {
     request.Succeed();
   } else if (command == "trim") {
     Trim(request);
+  } else if (command == "links" && command_line_.over_hawser) {
+    Links(request);
   } else {
     request.Refuse();
   }
@@ -362,6 +366,16 @@ void Member::Trim(const Request& request) {
   const auto count = [](uv_handle_t*, void* sum) { ++*static_cast<uint64_t*>(sum); };
   uv_walk(loop_, count, &handles);
   request.Succeed({handles});
+}
+
+void Member::Links(const Request& request) {
+  uint64_t over_rdma = 0;
+  uint64_t over_grpc = 0;
+  for (const PeerStatus& peer : libraft::TransportOf(&io_)->Describe().peers) {
+    if (peer.link == LinkKind::kRdma) ++over_rdma;
+    if (peer.link == LinkKind::kGrpc) ++over_grpc;
+  }
+  request.Succeed({over_rdma, over_grpc});
 }
 
 // A follower ignores a transfer while it lacks entries, so a barrier completes them first.

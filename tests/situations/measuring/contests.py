@@ -3,6 +3,8 @@
 from dataclasses import dataclass, fields, replace
 from pathlib import Path
 
+from measuring.cores import PLACEMENTS
+
 MIB = 1 << 20
 
 
@@ -21,13 +23,21 @@ class Contest:
     entries: str = ""  # For "slow_link": a key of entry_files.GENERATORS, or a file.
     tcp: str = "cubic"  # For "recovery": the congestion control,
     queue: str = "network"  # and where the queue of each uplink is; or "kernel".
+    members: int = 3
+    placement: str = "split"  # For contests that take turns: the leader has a core of its own.
+    sync_ms: int = 0  # With log=disk: the files are in memory, and each sync takes this time.
+    asynchronous: int = 0  # 1 gives NuRaft's clients handlers instead of threads.
+
+    def takes_turns(self) -> bool:
+        """True unless pauses would change the result, as they do on a long or slow path."""
+        return self.kind in ("writes", "verify") and not self.round_trip_ms and not self.mbit
 
 
 @dataclass(frozen=True)
 class Raft:
     own: str  # The name of its own transport.
-    tuned: str  # The name of that transport with the trick of Hawser's adapter, if there is one.
     contests: tuple[Contest, ...]
+    can_be_tuned: bool = False  # The member knows the transport "tuned".
     can_verify: bool = False
     log_is_always_in_files: bool = False
     own_has_tls: bool = True
@@ -48,6 +58,10 @@ def parse(text: str) -> Contest:
         contest = replace(contest, **{name: convert(value)})
     if contest.log not in ("memory", "disk"):
         raise ValueError("log is memory or disk")
+    if contest.sync_ms < 0 or contest.sync_ms and contest.log != "disk":
+        raise ValueError("sync_ms is at least 0, and needs log=disk")
+    if contest.placement not in PLACEMENTS or not 2 <= contest.members <= 5:
+        raise ValueError(f"placement is one of {', '.join(PLACEMENTS)}, and members is 2 to 5")
     if contest.queue not in ("network", "kernel"):
         raise ValueError("queue is network or kernel")
     if bool(contest.entries) != (contest.kind == "slow_link"):
@@ -68,6 +82,10 @@ def slow_link(entries: str) -> Contest:
     return Contest(f"slow link, {Path(entries).name}", "slow_link", 64, mbit=4, entries=entries)
 
 
+_PAIR = (Contest("2 members, 1 client", members=2),
+         Contest("2 members, 64 clients", members=2, clients=64))
+_SMALL_WRITES = (*_PAIR, *_writes("", (1, 16, 64)))
+_SYNC = Contest("2 members, sync of 1 ms, 1 client", members=2, log="disk", sync_ms=1)
 _SNAPSHOT = Contest("snapshot", "snapshot", snapshot_mib=256)
 _SLOW_LINKS = (slow_link("orders"), slow_link("objects"))
 _RECOVERY = Contest("recovery", "recovery", entry_bytes=1024, snapshot_mib=16, round_trip_ms=2,
@@ -83,8 +101,9 @@ _COMMON = (
     Contest("heartbeats, 1 Gbit/s, snapshot", "heartbeats", snapshot_mib=256, mbit=1000))
 
 RAFTS = {
-    "hashicorp": Raft("TCP", "deep TCP", can_verify=True, takes_entries=True, contests=(
-        *_writes("", (1, 16, 64)),
+    "hashicorp": Raft("TCP", can_be_tuned=True, can_verify=True, takes_entries=True, contests=(
+        *_SMALL_WRITES,
+        _SYNC,
         *_writes("1 MiB, ", (1, 64), MIB),
         _SNAPSHOT,
         Contest("TLS, 1 client", tls=1),
@@ -96,24 +115,29 @@ RAFTS = {
         *_writes("10 ms, 1 MiB, ", (16,), MIB, round_trip_ms=10),
         *_SLOW_LINKS,
         *_COMMON), has_zstd=True),
-    "openraft": Raft("tonic", "paced tonic", can_verify=True, own_has_tls=False, contests=(
-        *_writes("", (1, 16, 64)),
+    "openraft": Raft("tonic", can_be_tuned=True, can_verify=True, own_has_tls=False, contests=(
+        *_SMALL_WRITES,
+        _SYNC,
         *_writes("1 MiB, ", (1, 64), MIB),
         _SNAPSHOT,
         *_writes("1 ms, disk, ", (16,), log="disk", round_trip_ms=1),
         *_COMMON)),
-    "nuraft": Raft("asio", "", contests=(
-        *_writes("", (1, 16), 256),
+    "nuraft": Raft("asio", can_be_tuned=True, contests=(
+        *_SMALL_WRITES,
+        Contest("2 members, 64 asynchronous clients", members=2, clients=64, asynchronous=1),
+        _SYNC,
         *_writes("disk, ", (1, 16), 256, "disk"),
         *_writes("1 ms, disk, ", (16,), 256, "disk", round_trip_ms=1),
         *_COMMON)),
-    "etcd": Raft("rafthttp", "", can_verify=True, log_is_always_in_files=True, contests=(
-        *_writes("", (1, 16, 100), 256),
+    "etcd": Raft("rafthttp", can_verify=True, log_is_always_in_files=True, contests=(
+        *_SMALL_WRITES,
+        Contest("2 members, disk, 1 client", members=2, log="disk"),
         *_writes("1 ms, disk, ", (16,), 256, "disk", round_trip_ms=1),
         *_SLOW_LINKS,
         *_COMMON), can_delay_syncs=False, renews_connections=False, takes_entries=True),
-    "libraft": Raft("libuv", "", own_has_tls=False, contests=(
-        *_writes("", (1, 64)),
+    "libraft": Raft("libuv", own_has_tls=False, contests=(
+        *_SMALL_WRITES,
+        _SYNC,
         *_writes("4 KiB, ", (1, 64), 4096),
         *_writes("1 ms, disk, ", (16,), log="disk", round_trip_ms=1),
         *_COMMON)),

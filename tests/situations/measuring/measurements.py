@@ -7,7 +7,7 @@ import tempfile
 import time
 from collections import Counter
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Callable, Iterator
@@ -15,7 +15,7 @@ from typing import Callable, Iterator
 from checks import operator_view
 from driver import emulated_path, network
 from driver.certificates import Authority
-from driver.cluster import LONG_TIMEOUT_S, MEMBERS, Cluster
+from driver.cluster import LONG_TIMEOUT_S, Cluster
 from driver.member import Member, Program, Unsupported
 from measuring import entry_files
 from measuring.contests import MIB, Contest, Raft
@@ -63,29 +63,41 @@ def _uplinks(contest: Contest) -> Iterator[Callable[[int], network.AnyHost]]:
 
 
 @contextmanager
-def _cluster(setup: Setup, members: int = MEMBERS) -> Iterator[Cluster]:
+def new_cluster(setup: Setup, make_host: Callable[[int], network.AnyHost]) -> Iterator[Cluster]:
+    """Yields a cluster that has not started yet, and removes it afterwards."""
+    contest, variables = setup.contest, dict(setup.program.variables)
+    if contest.sync_ms:
+        if not setup.raft.can_delay_syncs:
+            raise Unsupported("sync_ms")
+        variables["MEMBER_SYNC_MS"] = str(contest.sync_ms)
+    if contest.asynchronous:
+        variables["MEMBER_ASYNCHRONOUS"] = "1"
+    in_tmpfs = contest.sync_ms or contest.log == "memory" and setup.raft.log_is_always_in_files
+    with tempfile.TemporaryDirectory(prefix="contest_",
+                                     dir="/dev/shm" if in_tmpfs else setup.directory) as directory:
+        authority = Authority(Path(directory)) if contest.tls else None
+        program = replace(setup.program, log=contest.log, authority=authority, variables=variables)
+        with closing(Cluster(program, Path(directory), make_host)) as cluster:
+            try:
+                yield cluster
+            except Broken:
+                cluster.print_logs()
+                raise
+
+
+@contextmanager
+def _cluster(setup: Setup, members: int | None = None) -> Iterator[Cluster]:
     """Yields a cluster whose members are connected. Raises NotYet if it changes its leader."""
     contest = setup.contest
-    in_tmpfs = contest.log == "memory" and setup.raft.log_is_always_in_files
-    with ExitStack() as stack:
-        directory = stack.enter_context(tempfile.TemporaryDirectory(
-            prefix="contest_", dir="/dev/shm" if in_tmpfs else setup.directory))
-        make_host = stack.enter_context(_uplinks(contest) if contest.kind == "recovery" else
-                                        network.hosts(contest.round_trip_ms, contest.mbit))
-        authority = Authority(Path(directory)) if contest.tls else None
-        program = replace(setup.program, log=contest.log, authority=authority)
-        cluster = Cluster(program, Path(directory), make_host)
-        stack.callback(cluster.close)
-        try:
-            cluster.start(members)
-            cluster.write(1, contest.entry_bytes, 1)
-            _await_entries(cluster)
-            term = cluster.leader().status().term
-            yield cluster
-            expect(cluster.current_leader().status().term == term, "there was an election")
-        except Broken:
-            cluster.print_logs()
-            raise
+    hosts = (_uplinks(contest) if contest.kind == "recovery" else
+             network.hosts(contest.round_trip_ms, contest.mbit))
+    with hosts as make_host, new_cluster(setup, make_host) as cluster:
+        cluster.start(members or contest.members)
+        cluster.write(1, contest.entry_bytes, 1)
+        _await_entries(cluster)
+        term = cluster.leader().status().term
+        yield cluster
+        expect(cluster.current_leader().status().term == term, "there was an election")
 
 
 def _await_entries(cluster: Cluster) -> None:
@@ -95,7 +107,7 @@ def _await_entries(cluster: Cluster) -> None:
               lambda: expect(member.status().applied >= applied, "it is behind"))
 
 
-def _load(setup: Setup, leader: Member, seconds: float, share: float = 1) -> list[int]:
+def load(setup: Setup, leader: Member, seconds: float, share: float = 1) -> list[int]:
     """Returns the microseconds at which each request has begun and ended, in pairs."""
     contest = setup.contest
     limits = math.ceil(seconds * share * 1000), int(LOG_BYTES_MAX * share) // contest.entry_bytes
@@ -105,30 +117,41 @@ def _load(setup: Setup, leader: Member, seconds: float, share: float = 1) -> lis
                           timeout_s=PATIENCE_S + seconds)
 
 
-def _costs(cluster: Cluster) -> Figures:
-    _await_entries(cluster)  # The work of the slower follower counts, too.
-    costs = {"cpu_us": sum(member.cpu_seconds() for member in cluster.members) * 1e6,
-             "bytes": network.received_bytes([member.host for member in cluster.members])}
+def costs(cluster: Cluster) -> Figures:
+    """Returns what all members have used since their start."""
+    members = cluster.members
+    used = {"cpu_us": sum(member.cpu_seconds() for member in members) * 1e6}
+    if not cluster.program.rdma_addresses:
+        used["bytes"] = network.received_bytes([member.host for member in members])
     if cluster.program.log == "disk":
         with suppress(Unsupported):
-            costs["syncs"] = sum(member.request("syncs")[0] for member in cluster.members)
-    return costs
+            used["syncs"] = sum(member.request("syncs")[0] for member in members)
+    return used | {"sleeps": sum(member.sleeps() for member in members)}
+
+
+def short_forms(setup: Setup, leader: Member) -> Figures:
+    """Returns the share of appends with a short form of the codec, if hawserctl can show it."""
+    if (setup.program.transport != "hawser" or setup.contest.kind != "writes"
+            or not (setup.program.prefix / "bin/hawserctl").exists()):
+        return {}
+    short, appends = until("hawserctl", lambda: operator_view.appends_in_short_form(leader))
+    # Some adapters of version 0.1 send no MsgApp.
+    return {"short_percent": 100 * short / max(appends, 1)}
 
 
 def requests(setup: Setup, warm_up_share: float = WARM_UP_SHARE) -> Figures:
     """Measures writes or verifications of the leadership, with the costs of one."""
     with _cluster(setup) as cluster:
         leader = cluster.leader()
-        _load(setup, leader, setup.seconds, warm_up_share)
-        before = _costs(cluster)
-        times_us = _load(setup, leader, setup.seconds)
+        load(setup, leader, setup.seconds, warm_up_share)
+        _await_entries(cluster)
+        before = costs(cluster)
+        times_us = load(setup, leader, setup.seconds)
         expect(times_us, "no client has started in time")
         count = len(times_us) / 2
-        figures = {name: (cost - before[name]) / count for name, cost in _costs(cluster).items()}
-        if cluster.is_observable() and setup.contest.kind == "writes":
-            short, appends = operator_view.appends_in_short_form(leader)
-            # Some adapters of version 0.1 send no MsgApp.
-            figures["short_percent"] = 100 * short / max(appends, 1)
+        _await_entries(cluster)  # The work of the slower follower counts, too.
+        figures = {name: (cost - before[name]) / count for name, cost in costs(cluster).items()}
+        figures |= short_forms(setup, leader)
     return figures | figures_of_times(times_us, setup.contest.clients)
 
 
@@ -160,13 +183,13 @@ def take_snapshot(cluster: Cluster, leader: Member, mib: int) -> None:
     _await_entries(cluster)  # etcd fills its database with entries, which would share the uplink.
 
 
-def _poll(what: str, is_met: Callable[[], bool]) -> float:
+def poll(what: str, is_met: Callable[[], bool], pause_s: float = POLL_S) -> float:
     """Returns the time at which a condition is met, more exactly than `until` would."""
     deadline = time.monotonic() + PATIENCE_S
     while not is_met():
         if time.monotonic() > deadline:
             raise Broken(f"waited {PATIENCE_S} s for {what}")
-        time.sleep(POLL_S)
+        time.sleep(pause_s)
     return time.monotonic()
 
 
@@ -183,8 +206,8 @@ def _new_member(cluster: Cluster, mib: int) -> Iterator[tuple[Member, Future[flo
     with ThreadPoolExecutor() as pool:
         pool.submit(cluster.ask_leader, "add", member.number, member.host.address)
         # The Rafts need different times to connect, and to notice that a snapshot is needed.
-        _poll("a snapshot", lambda: member.host.received_bytes() > before + MIB // 8)
-        yield member, pool.submit(_poll, "the end of a snapshot", lambda: _has(member, applied))
+        poll("a snapshot", lambda: member.host.received_bytes() > before + MIB // 8)
+        yield member, pool.submit(poll, "the end of a snapshot", lambda: _has(member, applied))
 
 
 def _has(member: Member, applied: int) -> bool:
@@ -233,7 +256,7 @@ def compression(setup: Setup) -> Figures:
             cpu_us, share = operator_view.compression(leader)
         figures[f"cpu_us_{followers}"] = cpu_us / count
         figures[f"compressed_percent_{followers}"] = 100 * share
-    return figures | {"growth": figures["cpu_us_4"] / max(figures["cpu_us_2"], 1e-9)}
+    return figures
 
 
 def _pings(setup: Setup, leader: Member) -> Counter[int]:
@@ -272,9 +295,9 @@ def heartbeats(setup: Setup) -> Figures:
     with _cluster(setup, 2) as cluster, ThreadPoolExecutor() as pool:
         leader, follower = cluster.leader(), cluster.follower()
         pings = _pings(setup, leader)
-        load = pool.submit(_load, setup, leader, 2 * setup.seconds)
-        figures = _watch_heartbeats(setup, leader, follower, pings, load.done)
-        load.result()
+        writes = pool.submit(load, setup, leader, 2 * setup.seconds)
+        figures = _watch_heartbeats(setup, leader, follower, pings, writes.done)
+        writes.result()
     return figures
 
 

@@ -3,11 +3,9 @@
 import math
 import statistics
 from dataclasses import dataclass
-from typing import Callable, Iterable
+from typing import Callable
 
-# When more clients stop at once, hashicorp/raft waits for a timer before each of its last appends.
-# The rate of so many clients is therefore taken until the last request begins.
-CLIENTS_IN_ONE_APPEND = 64
+from measuring import ratios
 
 Figures = dict[str, float]
 # The figures of each transport. They are None if the run has failed, mostly by an election.
@@ -19,13 +17,28 @@ def quantile(values: list[int], share: float) -> float:
     return sorted(values)[math.ceil(share * len(values)) - 1] if values else math.nan
 
 
+def _under_load(times_us: list[int], clients: int) -> list[tuple[int, int]]:
+    """Returns the begin and the end of each request that has ended before the clients stopped.
+
+    The last requests of many clients wait for timers: hashicorp/raft's own, or those of TCP with
+    C-Raft. They count only if there are too few others.
+    """
+    requests = list(zip(times_us[::2], times_us[1::2]))
+    if clients == 1 or len(requests) < 2 * clients:
+        return requests
+    last_us = max(times_us[::2])
+    return [(begin, end) for begin, end in requests if end <= last_us]
+
+
+def latencies_of(times_us: list[int], clients: int) -> list[int]:
+    return [end - begin for begin, end in _under_load(times_us, clients)]
+
+
 def figures_of_times(times_us: list[int], clients: int) -> Figures:
     """Returns the rate and the latencies of requests with these pairs of begins and ends."""
-    begins, ends = times_us[::2], times_us[1::2]
-    latencies = [end - begin for begin, end in zip(begins, ends)]
-    has_tail = CLIENTS_IN_ONE_APPEND < clients < len(begins)
-    last_us = max(begins if has_tail else ends)
-    return {"per_s": sum(end <= last_us for end in ends) * 1e6 / last_us,
+    requests = _under_load(times_us, clients)
+    latencies = [end - begin for begin, end in requests]
+    return {"per_s": len(requests) * 1e6 / max(end for _, end in requests),
             "p50_us": quantile(latencies, 0.5), "p99_us": quantile(latencies, 0.99)}
 
 
@@ -45,10 +58,14 @@ def values(rounds: list[Round], transport: str, figure: str) -> list[float]:
     return [run[figure] for run in runs if figure in run]
 
 
-def ratios(rounds: list[Round], transport: str, figure: str) -> list[float]:
-    """Returns a figure of a transport divided by that of the transport "own" in the same round."""
-    return [ours / own for each in rounds for ours in values([each], transport, figure)
-            for own in values([each], "own", figure) if own]
+def ratio(rounds: list[Round], transport: str) -> ratios.Ratio | None:
+    """Returns the rate of a transport divided by that of the transport "own" in the same round."""
+    starts: dict[float, list[float]] = {}
+    for number, each in enumerate(rounds):
+        ours, own = each.get(transport), each.get("own")
+        if ours and own and own["per_s"]:
+            starts.setdefault(own.get("start", number), []).append(ours["per_s"] / own["per_s"])
+    return ratios.of_starts(list(starts.values()))
 
 
 @dataclass(frozen=True)
@@ -65,18 +82,6 @@ def median(title: str, transport: str, figure: str, digits: int = 0) -> Column:
     return Column(title, lambda rounds: _median(values(rounds, transport, figure), digits))
 
 
-def ratio(title: str, transport: str, figure: str) -> Column:
-    return Column(title, lambda rounds: _median(ratios(rounds, transport, figure), 2))
-
-
-def ratio_range(title: str, transport: str, figure: str) -> Column:
-    def cell(rounds: list[Round]) -> str:
-        numbers = ratios(rounds, transport, figure)
-        return f"{min(numbers):.2f} to {max(numbers):.2f}" if len(numbers) > 1 else ""
-
-    return Column(title, cell)
-
-
 def failed_runs(title: str, transports: list[str]) -> Column:
     def cell(rounds: list[Round]) -> str:
         lost = [sum(each.get(transport, {}) is None for each in rounds) for transport in transports]
@@ -85,13 +90,15 @@ def failed_runs(title: str, transports: list[str]) -> Column:
     return Column(title, cell)
 
 
-def table(columns: list[Column], rows: dict[str, list[Round]]) -> str:
-    """Returns a table in Markdown with a row for each contest, and the columns that have values."""
-    def line(cells: Iterable[str]) -> str:
-        return f"| {' | '.join(cells)} |\n"
+def markdown(titles: list[str], rows: list[list[str]]) -> str:
+    """Returns a table with the columns that have values."""
+    used = [column for column in zip(titles, *rows) if any(column[1:])]
+    head, *body = (f"| {' | '.join(cells)} |\n" for cells in zip(*used))
+    return "".join((head, f"|---|{'--:|' * (len(used) - 1)}\n", *body))
 
-    used = [column for column in columns if any(map(column.cell, rows.values()))]
-    return "".join((
-        line(["contest", *(column.title for column in used)]),
-        f"|---|{'--:|' * len(used)}\n",
-        *(line([name, *(column.cell(runs) for column in used)]) for name, runs in rows.items())))
+
+def table(columns: list[Column], rows: dict[str, list[Round]]) -> str:
+    """Returns a table with a row for each contest."""
+    return markdown(["contest", *(column.title for column in columns)],
+                    [[name, *(column.cell(runs) for column in columns)]
+                     for name, runs in rows.items()])

@@ -14,6 +14,7 @@
 
 #include "hawser/adapters/nuraft/nuraft.h"
 #include "hawser/admin/admin_server.h"
+#include "tests/situations/nuraft/clients.h"
 #include "tests/situations/nuraft/machine.h"
 #include "tests/situations/nuraft/storage.h"
 
@@ -68,6 +69,7 @@ struct SnapshotLocks : nuraft::raft_server {
 };
 
 bool UsesLease() { return !FromEnvironment("MEMBER_LEASE").empty(); }
+bool IsAsynchronous() { return !FromEnvironment("MEMBER_ASYNCHRONOUS").empty(); }
 
 nuraft::raft_params Parameters(const CommandLine& command_line) {
   nuraft::raft_params parameters;
@@ -87,6 +89,8 @@ nuraft::raft_params Parameters(const CommandLine& command_line) {
     // A stalled disk then keeps a leader from stepping down, so that only its lease protects reads.
     parameters.locking_method_type_ = nuraft::raft_params::single_mutex;
   }
+  if (IsAsynchronous()) parameters.return_method_ = nuraft::raft_params::async_handler;
+  if (command_line.is_tuned) parameters.use_bg_thread_for_urgent_commit_ = false;
   parameters.client_req_timeout_ = 10000;
   parameters.reserved_log_items_ = 2;
   parameters.log_sync_stop_gap_ = 0;
@@ -98,6 +102,7 @@ nuraft::raft_params Parameters(const CommandLine& command_line) {
 nuraft::asio_service::options AsioOptions(const CommandLine& command_line) {
   nuraft::asio_service::options options;
   options.replicate_log_timestamp_ = !command_line.is_measured();
+  if (command_line.is_tuned) options.thread_pool_size_ = 1;
   if (command_line.tls.empty()) return options;
   options.enable_ssl_ = true;
   options.root_cert_file_ = command_line.tls + "/ca.pem";
@@ -147,8 +152,6 @@ class Member {
   void StartOverHawser(const CommandLine& command_line,
                        const nuraft::raft_server::init_options& init);
   void ReadFromLease(const Request& request);
-  void Write(const Request& request);
-  bool WriteOne(uint64_t number, size_t bytes);
   void ChangeMember(const Request& request, bool add);
 
   const ptr<FileState> state_;
@@ -199,7 +202,8 @@ void Member::Handle(const Request& request) {
   } else if (command == "leased_length") {
     ReadFromLease(request);
   } else if (command == "write" || command == "load") {
-    Write(request);
+    const auto clients = std::make_shared<Clients>(server_.get(), request);
+    IsAsynchronous() ? clients->StartInHandlers() : clients->RunInThreads();
   } else if (command == "add" || command == "remove") {
     ChangeMember(request, command == "add");
   } else if (command == "snapshot") {
@@ -245,35 +249,6 @@ void Member::HandOver() {
     if (!server_->is_leader() && server_->is_leader_alive()) return;
     std::this_thread::sleep_for(std::chrono::milliseconds(1));
   }
-}
-
-void Member::Write(const Request& request) {
-  std::mutex mu;  // Guards the next two.
-  Workload workload(request);
-  bool failed = false;
-  const size_t bytes = request.number(2);
-  std::vector<std::thread> clients(request.number(3));
-  for (std::thread& client : clients) {
-    client = std::thread([&] {
-      std::unique_lock<std::mutex> lock(mu);
-      for (std::optional<Workload::Entry> entry; !failed && (entry = workload.Begin());) {
-        lock.unlock();
-        const bool committed = WriteOne(entry->number, bytes);
-        lock.lock();
-        workload.End(*entry);
-        if (!committed) failed = true;
-      }
-    });
-  }
-  for (std::thread& client : clients) client.join();
-  failed ? request.Fail("an entry was not committed") : request.Succeed(workload.response());
-}
-
-bool Member::WriteOne(uint64_t number, size_t bytes) {
-  const ptr<buffer> entry = buffer::alloc(bytes);
-  FillEntry(number, entry->data_begin(), bytes);
-  const auto result = server_->append_entries({entry});
-  return result->get_accepted() && result->get_result_code() == nuraft::cmd_result_code::OK;
 }
 
 // NuRaft does not report the end of a change, so this succeeds when the driver repeats it.

@@ -1,4 +1,3 @@
 fn main() -> std::io::Result<()> {
-    let directory = "../../../bench/openraft";
-    tonic_prost_build::configure().bytes(".").compile_protos(&["raft.proto"], &[directory])
+    tonic_prost_build::configure().bytes(".").compile_protos(&["raft.proto"], &["."])
 }

@@ -7,10 +7,8 @@ mod entries;
 mod environment;
 mod fields;
 #[cfg(not(feature = "hawser-only"))]
-#[path = "../../../bench/openraft/src/grpc.rs"]
 mod grpc;
 #[cfg(not(feature = "hawser-only"))]
-#[path = "../../../bench/openraft/src/paced.rs"]
 mod paced;
 mod settings;
 mod store;

@@ -1,5 +1,4 @@
-// Runs libraft_cluster_test over RDMA, with a wire that is cut and restored. Needs the virtual
-// machine of tools/rdma_vm.
+// Runs soft_roce_check.py. Needs the virtual machine of tools/rdma_vm.
 
 #include <gtest/gtest.h>
 
@@ -16,8 +15,7 @@ constexpr int kSecondsMax = 280;
 TEST(LibraftRdmaTest, NoCommandIsLostWhenWireIsCutAndRestored) {
   if (!InRdmaVm()) GTEST_SKIP() << "requires the virtual machine of tools/rdma_vm";
   const ProgramResult result = RunScript(
-      "cd tests/integration/libraft && /usr/bin/python3 -E -s libraft_cluster_test.py "
-      "./libraft_server",
+      "cd tests/situations && /usr/bin/python3 -E -s soft_roce_check.py libraft_vm_member",
       kSecondsMax);
   std::printf("%s", result.output.c_str());
   EXPECT_EQ(result.exit_code, 0);

@@ -1,3 +1,0 @@
-module hawser/bench
-
-go 1.25.0
