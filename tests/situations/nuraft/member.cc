@@ -185,6 +185,12 @@ void Member::StartOverHawser(const CommandLine& command_line,
   ptr<nuraft::delayed_task_scheduler> timers = transport_;
   auto* const context = new nuraft::context(state, machine, listener, logger, clients, timers,
                                             Parameters(command_line));
+#if __has_include("hawser/adapters/nuraft/internal/manager.h")
+  // Clusters that are tested have members with and without NuRaft's own threads.
+  if (command_line.is_measured() || command_line.id % 2 == 1) {
+    context->custom_global_mgr_ = transport_->manager();
+  }
+#endif
   server_ = cs_new<nuraft::raft_server>(context, init);
   transport_->listen(server_);
   admin::AdminOptions admin_options;
