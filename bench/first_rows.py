@@ -126,13 +126,16 @@ def _member(programs: Path) -> Path:
     return programs / "libraft_member"
 
 
-def _raft_row(name: str, rounds: list[results.Round], transport: str) -> Row:
+def raft_row(name: str, rounds: list[results.Round], transport: str) -> Row:
     ratio, control = results.ratio(rounds, transport), results.ratio(rounds, "again")
     if not ratio or not control:
         raise Unavailable("the machine was too busy")
     ours, theirs = (statistics.median(results.values(rounds, each, "per_s"))
                     for each in (transport, "own"))
-    return Row(name, "stock transport", ours, theirs, ratio, more_is_better=True, control=control)
+    failed = sum(each[transport] is None for each in rounds)
+    note = f"{name}: {failed} of {len(rounds)} turns of Hawser have failed." if failed else ""
+    return Row(name, "stock transport", ours, theirs, ratio, more_is_better=True, note=note,
+               control=control, is_comparable=not failed)
 
 
 def raft(clients: int, programs: Path) -> list[Row]:
@@ -151,10 +154,10 @@ def raft(clients: int, programs: Path) -> list[Row]:
         rounds = comparison.run(contests.Contest(load, members=2, clients=clients))
     except Broken as broken:
         raise Failed(str(broken)) from None
-    rdma, grpc = (_raft_row(f"C-Raft commits/s, {link}, {load}", rounds, transport)
+    rdma, grpc = (raft_row(f"C-Raft commits/s, {link}, {load}", rounds, transport)
                   for transport, link in (("rdma", "RDMA"), ("hawser", "gRPC")))
     note = f"With {load}, the stock transport against itself gave {rdma.control}."
-    return [rdma._replace(note=note), grpc]
+    return [rdma._replace(note=f"{note} {rdma.note}"), grpc]
 
 
 def crash(programs: Path) -> list[Row]:

@@ -27,6 +27,14 @@ class FirstTableTest(unittest.TestCase):
         for row in (noisy, small, steady._replace(control=noisy.ratio)):
             self.assertEqual(first_table.verdict(row), ("not resolved", ""))
 
+    def test_raft_with_a_failed_turn_gets_a_note_and_no_factor(self):
+        turn = {"own": {"per_s": 1}, "again": {"per_s": 1}, "rdma": {"per_s": 5}}
+        self.assertEqual(first_table.verdict(first_rows.raft_row("x", [turn] * 9, "rdma"))[0],
+                         "5.0x better")
+        row = first_rows.raft_row("x", [turn] * 9 + [{**turn, "rdma": None}], "rdma")
+        self.assertEqual(first_table.verdict(row), ("not resolved", ""))
+        self.assertIn("1 of 10 turns", row.note)
+
     def test_ratio_of_turns_ignores_noise_that_both_have_met(self):
         self.assertEqual(first_rows.compared("", "", [2, 20, 20], [1, 1, 10]).ratio.median, 2)
 

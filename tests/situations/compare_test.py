@@ -6,6 +6,7 @@ import unittest
 from unittest import mock
 
 from measuring import contests, cores, entry_files, rate_table, ratios, results, turns
+from waiting import Crashed, NotYet
 
 
 class ResultsTest(unittest.TestCase):
@@ -78,6 +79,14 @@ class TurnsTest(unittest.TestCase):
 
     def test_full_log_ends_a_start_after_one_round(self):
         self.assertEqual(len(self.rounds(60, is_full=True)), 1)
+
+    def test_crash_of_a_member_is_more_than_a_failed_turn(self):
+        leader = mock.Mock(**{"request.side_effect": NotYet("the process has ended"),
+                              "status.side_effect": [NotYet("it is ending"), Crashed("code -11")]})
+        cluster = mock.Mock(members=[leader], settle=lambda: (leader, 1))
+        setup = mock.Mock(contest=contests.Contest(""), seconds=1)
+        with mock.patch("measuring.measurements.costs"):
+            self.assertRaises(Crashed, turns.Contestant(setup, cluster, []).take_turn)
 
     def test_leader_has_a_core_of_its_own_if_there_are_two(self):
         for allowed, placed in (({4}, [4, 4, 4]), ({4, 6}, [4, 6, 6]), ({1, 2, 3, 4}, [1, 2, 3])):

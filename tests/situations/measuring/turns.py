@@ -21,7 +21,7 @@ from measuring import cores, measurements
 from measuring.contests import MIB, Contest, Raft
 from measuring.measurements import Setup
 from measuring.results import Figures, Round, figures_of_times, latencies_of, quantile
-from waiting import NotYet, expect
+from waiting import NotYet, expect, until
 
 STARTS = 3
 ROUNDS = 12
@@ -75,6 +75,8 @@ class Contestant:
             after = measurements.costs(self._cluster)
         except NotYet as lost:
             print(f"{contest.name}: a turn has failed ({lost})", file=sys.stderr)
+            for member in self._cluster.members:  # Raises Broken after a crash.
+                until(f"the status of {member}", member.status)
             return None
         self._latencies_us.append(latencies_of(times_us, contest.clients))
         count = len(times_us) // 2 + 1  # With the entry of _await_followers.
