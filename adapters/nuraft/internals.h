@@ -26,10 +26,8 @@ class NuRaftInternals {
   // True if raft_server::shutdown was called. Does not need the lock.
   static bool HasEnded(const ::nuraft::raft_server& server) { return server.*&Access::stopping_; }
 
-  // Makes the server refuse requests, as raft_server::shutdown does. Does not need the lock.
-  static void MarkEnded(::nuraft::raft_server* server) {
-    (server->*&Access::stopping_).store(true);
-  }
+  // Makes the server refuse requests, as raft_server::shutdown does.
+  void MarkEnded() { (server_.*&Access::stopping_).store(true); }
 
   static ::nuraft::context& ContextOf(::nuraft::raft_server* server) {
     return *(server->*&Access::ctx_);

@@ -41,7 +41,7 @@ class NuRaftManager final : public ::nuraft::global_mgr,
     if (found == nullptr) return LiveAsLongAs(server);  // The server may never have started.
     found->open = false;
     // While the server accepts entries, the commits of a state machine that lags would never end.
-    NuRaftInternals::MarkEnded(server);
+    NuRaftInternals(server).MarkEnded();
     for (const NuRaftLoop::Kind kind : {NuRaftLoop::kRaft, NuRaftLoop::kCommits}) {
       const std::lock_guard<std::recursive_mutex> ended(found->running[kind]);
       const std::lock_guard<std::mutex> enqueued(found->enqueuing[kind]);
