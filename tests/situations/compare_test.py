@@ -27,6 +27,10 @@ class ResultsTest(unittest.TestCase):
         figures = results.figures_of_times([0, 1000] * 64 + [1000, 50000] * 64, clients=64)
         self.assertEqual((figures["per_s"], figures["p99_us"]), (64000, 1000))
 
+    def test_stall_that_outlasts_the_turn_counts(self):
+        figures = results.figures_of_times([0, 1000] * 64 + [1000, 2001000] * 64, clients=64)
+        self.assertEqual((round(figures["per_s"]), figures["p99_us"]), (64, 2000000))
+
 
 class RatiosTest(unittest.TestCase):
 

@@ -10,6 +10,8 @@ from measuring import ratios
 Figures = dict[str, float]
 # The figures of each transport. They are None if the run has failed, mostly by an election.
 Round = dict[str, Figures | None]
+# The longest wait of a turn's last request that a timer can explain.
+TIMERS_US_MAX = 150_000
 
 
 def quantile(values: list[int], share: float) -> float:
@@ -21,13 +23,14 @@ def _under_load(times_us: list[int], clients: int) -> list[tuple[int, int]]:
     """Returns the begin and the end of each request that has ended before the clients stopped.
 
     The last requests of many clients wait for timers: hashicorp/raft's own, or those of TCP with
-    C-Raft. They count only if there are too few others.
+    C-Raft. They count only if there are too few others, or if no such timer explains them.
     """
     requests = list(zip(times_us[::2], times_us[1::2]))
     if clients == 1 or len(requests) < 2 * clients:
         return requests
     last_us = max(times_us[::2])
-    return [(begin, end) for begin, end in requests if end <= last_us]
+    return [(begin, end) for begin, end in requests
+            if end <= last_us or end - begin > TIMERS_US_MAX]
 
 
 def latencies_of(times_us: list[int], clients: int) -> list[int]:
