@@ -102,11 +102,34 @@ class ReferencesTest(unittest.TestCase):
             "| 16 clients | gRPC | 12345 | 0.50 (0.40 to 0.60) | 4 | 5 | 6 |\n")
         self.assertIn("| NuRaft: 16 clients | 24,700 |  |  | 0.50 (0.40 to 0.60) |  |", page)
         self.assertIn("| NuRaft: 16 clients | 1 / 2 / 3 |  | 4 / 5 / 6 |  |", page)
-        readme = page_with("README.md", "waits_libraft", r"(kill \| 3 \| surviving \|)[^|]*",
+        readme = page_with("README.md", "waits_hashicorp", r"(kill \| 3 \| surviving \|)[^|]*",
                            r"\1 1234 (9999) ")
-        self.assertRegex(readme, r"fast_election=direct.* \| 1,200 \(\d+ of \d+\) \|\n")
-        self.assertIn("[commits in 321 ms]", page_with(
-            "README.md", "recovery_hashicorp", r"(\| recovery \|)[^|]*", r"\1 321.2 "))
+        self.assertIn("`fast_election=direct` | 1,234 ms (at most 9,999) |", readme)
+
+    def test_readme_compares_with_the_faster_stock_transport(self) -> None:
+        for tuned, ours, expected in (
+                ("1.2 (1.10 to 1.25)", "2.1 (2.00 to 2.20)", "1.60 to 2.00"),
+                ("0.5 (0.40 to 0.60)", "2.1 (2.00 to 2.20)", "2.00 to 2.20"),
+                ("2.2 (2.00 to 2.50)", "2.1 (2.00 to 2.20)", "not resolved (0.80 to 1.10)"),
+                ("2.2 (2.00 to 2.50)", "not resolved (0.90 to 1.10)", "0.36 to 0.55"),
+                ("0.5 (0.40 to 0.60)", "not resolved (1.01 to 1.1)", "not resolved (1.01 to 1.10)"),
+                ("", "2.1 (2.00 to 2.20)", "not resolved")):
+            rows = "".join(f"| 2 members, {clients} | {name} | {ratio} |\n"
+                           for clients in ("1 client", "64 clients") for name, ratio
+                           in (("stock, tuned", tuned), ("gRPC", ""), ("RDMA", ours)))
+            with self.subTest(expected):
+                self.assertIn(f"| NuRaft | {expected} |", page_with(
+                    "README.md", "rates_nuraft", r"(?s)\| contest .*",
+                    f"| contest | transport | ratio (range) |\n|---|\n{rows}"))
+
+    def test_readme_follows_the_verdicts_of_the_first_table(self) -> None:
+        for cells, expected in (("3.0x worse | 2.0-4.0", "2.00 to 4.00 times"),
+                                ("3.0x better | 2.0-4.0", "0.25 to 0.50 times"),
+                                ("not resolved | ", "within the noise of")):
+            with self.subTest(cells):
+                self.assertIn(f"CPU time per entry is {expected} that", page_with(
+                    "README.md", "first_table", r"(CPU us per entry, 1 in flight).*",
+                    rf"\1 | 1 | 1 | plain TCP | {cells} |"))
 
     def test_failed_runs_and_caveats_are_shown(self) -> None:
         page = page_with("bench/RESULTS.md", "rates_nuraft", r"(?s)\n\| contest .*",
@@ -130,10 +153,9 @@ class ReferencesTest(unittest.TestCase):
             with self.subTest(field), self.assertRaisesRegex(ValueError, "must not be mixed"):
                 page_with("bench/RESULTS.md", "rates_etcd", f"\n{field}: ", f"\n{field}: 1")
 
-    def test_readme_has_three_generated_blocks_that_fit_the_page(self) -> None:
+    def test_first_table_is_complete_and_fits_the_page(self) -> None:
         blocks = dict(re.findall(r"<!-- (\w+): begin -->\n(.*?)<!-- \1: end -->",
-                                 read("README.md"), re.DOTALL))
-        self.assertEqual({"headlines", "pauses", "benchmark"}, set(blocks))
+                                 read("bench/RESULTS.md"), re.DOTALL))
         self.assertLessEqual(max(map(len, blocks["benchmark"].splitlines())), 110)
         self.assertNotIn("Left out", blocks["benchmark"])
 

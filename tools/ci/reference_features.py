@@ -1,4 +1,4 @@
-"""Makes the tables about the transport alone in bench/RESULTS.md and the README."""
+"""Makes the tables about the transport alone in bench/RESULTS.md."""
 
 from stored_results import FIRST, Read, find, footer, load, rounded, table, whole
 

@@ -1,24 +1,89 @@
-"""Makes the README's sentences that have measured figures."""
+"""Makes the README's four figures from stored results."""
+
+import re
 
 from reference_features import added_bytes
-from stored_results import Read, caveat, find, load, rounded, whole
+from reference_rafts import RAFTS, needless_elections, wait
+from stored_results import FIRST, Read, Row, caveat, find, first_cell, load, table, whole
+
+# The workload and the transport of each column.
+_RATES = {"emulated RDMA, 1 client": ("2 members, 1 client", "RDMA"),
+          "emulated RDMA, 64 clients": ("2 members, 64 clients", "RDMA"),
+          "gRPC, 1 client": ("2 members, 1 client", "gRPC")}
 
 
-def sentences(read: Read) -> str:
-    compression, recovery = load(read, "compression_hashicorp"), load(read, "recovery_hashicorp")
-    orders = find(compression.tables[0], "slow link, orders")
-    stream, plain, zstd = (rounded(orders[f"per s: {name}"])
-                           for name in ("stream", "stock", "stock with zstd"))
-    ours, stock = (whole(find(recovery.tables[0], "recovery")[f"p50 ms: {transport}"])
-                   for transport in ("Hawser", "own"))
+def _gain(rows: list[Row], workload: str, transport: str) -> str:
+    """Returns the range of a rate divided by that of the faster stock transport, tuned or not.
+
+    The stored ratios all refer to the untuned transport. Each end of the range is divided by the
+    opposite end of the tuned transport's range, so the result has the uncertainty of both.
+    """
+    cells = {row["transport"]: row.get("ratio (range)", "")
+             for row in rows if row["contest"] == workload}
+    ours, tuned = (re.search(r"([\d.]+) to ([\d.]+)", cell)
+                   for cell in (cells[transport], cells.get("stock, tuned", "1 to 1")))
+    if not ours or not tuned:
+        return "not resolved"
+    low = round(float(ours[1]) / max(1, float(tuned[2])), 2)
+    high = round(float(ours[2]) / max(1, float(tuned[1])), 2)
+    span = f"{low:.2f} to {high:.2f}"
+    # A rate within the noise of the untuned transport can still lose to the tuned one.
+    is_noise = "not resolved" in cells[transport] and not high < min(1, float(ours[2]))
+    return f"not resolved ({span})" if is_noise or low <= 1 <= high else span
+
+
+def rdma(read: Read) -> str:
+    results = {title: load(read, f"rates_{name}") for name, title in reversed(RAFTS.items())}
+    return table(("commit rate, Hawser / stock", *_RATES), (
+        [title, *(_gain(result.tables[0], *column) for column in _RATES.values())]
+        for title, result in results.items())) + caveat(*results.values())
+
+
+def _factor(read: Read, name: str, baseline: str) -> str:
+    """Returns the range of Hawser's figure divided by the baseline's, in the first table."""
+    row = {(first_cell(row), row["which is"]): row
+           for row in load(read, FIRST).tables[0]}[name, baseline]
+    if not row["range"]:
+        return "within the noise of"
+    low, high = map(float, row["range"].split("-"))
+    # The table prints each factor as a number above 1, and only for CPU time is less better.
+    if row["Hawser is"].endswith("better") == name.startswith("CPU"):
+        low, high = 1 / high, 1 / low
+    return f"{low:.2f} to {high:.2f} times"
+
+
+def codec(read: Read) -> str:
+    etcd, varints = (_factor(read, "entries per second on 100 Mbit/s", baseline)
+                     for baseline in ("etcd's formats", "TCP with varints"))
     return (
-        f"**Bytes.** The codec adds {added_bytes(read, 'hawser'):g} bytes to a 64-byte entry; "
-        f"etcd's stream format adds {added_bytes(read, 'msgapp_v2'):g}. With "
-        "[`compression=stream`](bench/RESULTS.md#how-much-does-compression-save), hashicorp/raft "
-        f"commits {stream} entries of generated JSON\nper second on a slow link. The stock "
-        f"transport commits {plain}, or {zstd} if it gets streaming zstd.\n\n"
-        "**Recovery.** While a snapshot fills the leader's uplink, hashicorp/raft "
-        f"[commits in {ours} ms](bench/RESULTS.md#how-fast-are-commits-while-a-follower-recovers) "
-        f"instead of {stock}.\nThe gain is the network's queue, so it disappears with BBR, or "
-        "if the queue is in the leader's own kernel.\n"
-        + caveat(compression, recovery))
+        f"**Bytes.** The codec adds {added_bytes(read, 'hawser'):g} bytes to an append with one "
+        f"64-byte entry, where etcd's stream format adds {added_bytes(read, 'msgapp_v2'):g}.\n"
+        f"On a full link of 100 Mbit/s, Hawser's rate of such appends is {etcd} that of etcd's "
+        f"format,\nand {varints} that of a minimal TCP protocol with varints. "
+        "Larger appends gain less.\n" + caveat(load(read, FIRST), load(read, "codec")))
+
+
+def elections(read: Read) -> str:
+    result = load(read, "waits_hashicorp")
+    variants = {"fast": "Hawser, `fast_election=direct`",
+                "tuned": "stock, election timeout tuned to 100 ms"}
+
+    def pause(fault: str, variant: str) -> str:
+        median, maximum = map(whole, re.findall(r"[\d.]+", wait(result, fault, variant)))
+        return f"{median} ms (at most {maximum})"
+
+    return table(
+        ("hashicorp/raft", "pause if the leader is killed", "pause if it freezes",
+         "outages of 300 ms that caused a needless election"),
+        ([words, pause("kill", variant), pause("freeze", variant),
+          needless_elections(result, variant)]
+         for variant, words in variants.items())) + caveat(result)
+
+
+def cost(read: Read) -> str:
+    one, many = (_factor(read, f"CPU us per entry, {depth} in flight", "plain TCP")
+                 for depth in (1, 256))
+    return (
+        f"**Cost.** Over gRPC on a fast network, Hawser's CPU time per entry is {one} that of "
+        f"plain TCP with one entry in flight,\nand {many} that of plain TCP with 256.\n"
+        + caveat(load(read, FIRST)))

@@ -1,22 +1,22 @@
-"""Makes the tables of the five Rafts in bench/RESULTS.md and the README from stored results."""
+"""Makes the tables of the five Rafts in bench/RESULTS.md from stored results."""
 
 import re
 from typing import Callable, Iterable, Iterator, Sequence
 
 from stored_results import (Read, Row, Stored, caveat, find, first_cell, footer, load, rounded,
-                            table, whole)
+                            table)
 
 # The titles of the Rafts, by their names in tests/situations and bench/results.
-_RAFTS = {"hashicorp": "hashicorp/raft", "etcd": "etcd", "openraft": "openraft",
+RAFTS = {"hashicorp": "hashicorp/raft", "etcd": "etcd", "openraft": "openraft",
           "nuraft": "NuRaft", "libraft": "C-Raft"}
 _VARIANTS = {"own": "stock transport, default timers", "tuned": "stock transport, tuned timers",
              "fast": "Hawser, `fast_election=direct`"}
 _TRANSPORTS = ("stock", "stock again", "stock, tuned", "gRPC", "RDMA")
 
 
-def _load_all(read: Read, kind: str, names: Iterable[str] = _RAFTS) -> dict[str, Stored]:
+def _load_all(read: Read, kind: str, names: Iterable[str] = RAFTS) -> dict[str, Stored]:
     """Returns the results by the titles of their Rafts."""
-    return {_RAFTS[name]: load(read, f"{kind}_{name}") for name in names}
+    return {RAFTS[name]: load(read, f"{kind}_{name}") for name in names}
 
 
 def _figures(row: Row, *titles: str) -> list[str]:
@@ -60,7 +60,7 @@ def _rates(results: list[tuple[str, Stored]], of_pairs: bool) -> str:
 
 
 def rates(read: Read) -> str:
-    results = _load_all(read, "rates", (name for name in _RAFTS if name != "libraft"))
+    results = _load_all(read, "rates", (name for name in RAFTS if name != "libraft"))
     return _rates([*results.items(), *_load_all(read, "runs", ("hashicorp",)).items()],
                   of_pairs=False)
 
@@ -94,13 +94,13 @@ def recovery(read: Read) -> str:
         "s for the snapshot: Hawser", "stock"), lambda row: _figures(row, *titles))
 
 
-def _wait(result: Stored, fault: str, variant: str) -> str:
+def wait(result: Stored, fault: str, variant: str) -> str:
     """Returns the median and the maximum for clients of the surviving members, if measured."""
     row = find(result.tables[0], fault, "3", "surviving")
     return row.get(f"{variant}: ms, median (maximum)", "")
 
 
-def _needless_elections(result: Stored, variant: str) -> str:
+def needless_elections(result: Stored, variant: str) -> str:
     return result.tables[1][0][f"{variant}: elections"].replace("/", " of ")
 
 
@@ -109,25 +109,10 @@ def waits(read: Read) -> str:
     return table(
         ("Raft and transport", "wait after `kill -9`, ms", "after a freeze, ms",
          "brief outages that caused an election"),
-        ([f"{raft}: {words}", _wait(result, "kill", variant), _wait(result, "freeze", variant),
-          _needless_elections(result, variant)]
+        ([f"{raft}: {words}", wait(result, "kill", variant), wait(result, "freeze", variant),
+          needless_elections(result, variant)]
          for raft, result in results.items() for variant, words in _VARIANTS.items()
-         if _wait(result, "kill", variant))) + footer(*results.values())
-
-
-def pauses(read: Read) -> str:
-    """Returns the README's table of how long clients wait after kill -9 of the leader."""
-    def cell(result: Stored, variant: str) -> str:
-        if not (wait := _wait(result, "kill", variant)):
-            return ""
-        median = whole(f"{float(wait.split()[0]):.2g}")
-        return f"{median} ({_needless_elections(result, variant)})"
-
-    results = _load_all(read, "waits")
-    return table(
-        ("ms without writes after `kill -9` (brief outages with an election)", *results),
-        ([words, *(cell(result, variant) for result in results.values())]
-         for variant, words in _VARIANTS.items())) + caveat(*results.values())
+         if wait(result, "kill", variant))) + footer(*results.values())
 
 
 def draws(read: Read) -> str:

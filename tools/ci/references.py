@@ -29,6 +29,7 @@ Read = Callable[[str], str]
 # The sections of each page, and the functions that return their text.
 SECTIONS: dict[str, dict[str, Callable[[Read], str]]] = {
     "bench/RESULTS.md": {"origin": reference_features.origin,
+                         "benchmark": reference_features.first_table,
                          "commits": reference_features.commits,
                          "codec": reference_features.codec,
                          "compression": reference_rafts.compression,
@@ -42,9 +43,10 @@ SECTIONS: dict[str, dict[str, Callable[[Read], str]]] = {
                          "rdma_instructions": reference_features.rdma_instructions,
                          "raft_rs": reference_groups.raft_rs,
                          "overload": reference_groups.overload},
-    "README.md": {"headlines": reference_headlines.sentences,
-                  "benchmark": reference_features.first_table,
-                  "pauses": reference_rafts.pauses},
+    "README.md": {"rdma": reference_headlines.rdma,
+                  "codec": reference_headlines.codec,
+                  "elections": reference_headlines.elections,
+                  "cost": reference_headlines.cost},
     "docs/metrics.md": {"metrics": reference_metrics.tables},
     "docs/options.md": {"options": reference_options.transport_tables,
                         "c": reference_options.c_table,
