@@ -4,7 +4,7 @@ import re
 
 from reference_features import added_bytes
 from reference_rafts import RAFTS, needless_elections, wait
-from stored_results import FIRST, Read, Row, caveat, find, first_cell, load, table, whole
+from stored_results import FIRST, Read, Row, caveat, first_cell, load, table, whole
 
 # The workload and the transport of each column.
 _RATES = {"emulated RDMA, 1 client": ("2 members, 1 client", "RDMA"),

@@ -3,12 +3,11 @@
 import re
 from typing import Callable, Iterable, Iterator, Sequence
 
-from stored_results import (Read, Row, Stored, caveat, find, first_cell, footer, load, rounded,
-                            table)
+from stored_results import Read, Row, Stored, find, first_cell, footer, load, rounded, table
 
 # The titles of the Rafts, by their names in tests/situations and bench/results.
 RAFTS = {"hashicorp": "hashicorp/raft", "etcd": "etcd", "openraft": "openraft",
-          "nuraft": "NuRaft", "libraft": "C-Raft"}
+         "nuraft": "NuRaft", "libraft": "C-Raft"}
 _VARIANTS = {"own": "stock transport, default timers", "tuned": "stock transport, tuned timers",
              "fast": "Hawser, `fast_election=direct`"}
 _TRANSPORTS = ("stock", "stock again", "stock, tuned", "gRPC", "RDMA")
