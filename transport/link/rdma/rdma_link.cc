@@ -419,7 +419,8 @@ int RdmaLink::OnReady(uint32_t /*events*/) {
     if (!armed_twice_) break;
   }
   armed_twice_ = false;
-  return up_ ? Poll(/*is_announced=*/true) : 0;
+  // The messages of other threads leave first, so that the peer works while the handlers run here.
+  return up_ && !provider_->is_woken() ? Poll(/*is_announced=*/true) : 0;
 }
 
 }  // namespace hawser

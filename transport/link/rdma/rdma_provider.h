@@ -83,6 +83,8 @@ class RdmaProvider : public LinkProvider, public LinkTickets, private Descriptor
 
   // Must be called before a link notifies its user of events.
   void BeforeEvents() { acceptor_->BeforeEvents(); }
+  // Returns true if another thread has ended the last wait.
+  bool is_woken() const { return poller_->woken(); }
   // Returns LinkAcceptor::events_ns.
   int64_t events_ns() const { return acceptor_->events_ns(); }
   // Must be called when a link has found completions.

@@ -407,5 +407,15 @@ TEST_F(RdmaPollingTest, SentPayloadWakesTheSenderForItsHold) {
   EXPECT_EQ(holds_.released(), 1);
 }
 
+TEST_F(RdmaPollingTest, FrameThatArrivesWithAWakeUpWaitsForTheNextPoll) {
+  pair_.b.provider->PrepareSleep();
+  pair_.a.Send(Data());
+  pair_.fabric.RunFor(100 * kUs);
+  pair_.b.poller->Wake();
+  ASSERT_EQ(pair_.b.poller->Wait(0), 1);
+  EXPECT_EQ(pair_.b.poller->Dispatch(), 0);
+  EXPECT_EQ(pair_.b.provider->PrepareSleep(), 1);
+}
+
 }  // namespace
 }  // namespace hawser
