@@ -2,6 +2,7 @@
 
 #include <sys/mman.h>
 
+#include <algorithm>
 #include <cstdlib>
 #include <new>
 #include <utility>
@@ -9,6 +10,14 @@
 #include "base/check.h"
 
 namespace hawser {
+namespace {
+
+bool IsWithin(absl::Span<const char> arena, const void* memory) {
+  const auto start = reinterpret_cast<uintptr_t>(arena.data());
+  return reinterpret_cast<uintptr_t>(memory) - start < arena.size();
+}
+
+}  // namespace
 
 // Precedes each buffer, so that Free can find the pool and the size of the buffer.
 struct alignas(64) PayloadPool::Header {
@@ -38,15 +47,23 @@ absl::Span<char> PayloadPool::MakeArena(size_t bytes) {
   return arena_;
 }
 
-bool PayloadPool::InArena(const void* memory) const {
-  const auto start = reinterpret_cast<uintptr_t>(arena_.data());
-  return reinterpret_cast<uintptr_t>(memory) - start < arena_.size();
+bool PayloadPool::InArena(const void* memory) const { return IsWithin(arena_, memory); }
+
+size_t PayloadPool::FreeOutside(int size_class) const {
+  const std::vector<Header*>& free = free_[size_class];
+  const auto is_outside = [arena = arena_](const Header* each) { return !IsWithin(arena, each); };
+  return std::partition_point(free.begin(), free.end(), is_outside) - free.begin();
 }
 
 bool PayloadPool::MakeRoomInArena(size_t bytes) {
   if (arena_.size() - arena_used_ >= bytes) return true;
-  if (arena_.size() < bytes || outstanding_in_arena_ != 0) return false;
-  for (int i = 0; i < kClasses; ++i) free_[i].resize(free_outside_[i]);
+  if (arena_.size() < bytes) return false;
+  size_t free_bytes = 0;
+  for (int i = 0; i < kClasses; ++i) {
+    free_bytes += (free_[i].size() - FreeOutside(i)) * (sizeof(Header) + (kBufferBytesMin << i));
+  }
+  if (free_bytes != arena_used_) return false;
+  for (int i = 0; i < kClasses; ++i) free_[i].resize(FreeOutside(i));
   arena_used_ = 0;
   return true;
 }
@@ -71,13 +88,10 @@ absl::Span<char> PayloadPool::Allocate(size_t bytes) {
     void* const memory = NewMemory(whole_bytes);
     if (memory == nullptr) return {};
     free.push_back(new (memory) Header{this, size_class});
-  } else if (!has_registered) {
-    --free_outside_[size_class];
   }
   Header* const header = free.back();
   free.pop_back();
   ++outstanding_;
-  if (InArena(header)) ++outstanding_in_arena_;
   return {header->buffer(), buffer_bytes};
 }
 
@@ -87,12 +101,9 @@ void PayloadPool::Free(char* buffer) {
   MutexLock lock(&mu_);
   --outstanding_;
   std::vector<Header*>& free = free_[header->size_class];
+  const size_t place = InArena(header) ? free.size() : FreeOutside(header->size_class);
   free.push_back(header);
-  if (InArena(header)) {
-    --outstanding_in_arena_;
-  } else {
-    std::swap(free[free_outside_[header->size_class]++], free.back());
-  }
+  std::swap(free[place], free.back());
 }
 
 Hold PayloadPool::HoldFor(char* buffer) {

@@ -54,6 +54,9 @@ class PayloadPool {
   bool MakeRoomInArena(size_t bytes) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   // Returns memory for a new buffer, or nullptr if there is none.
   void* NewMemory(size_t bytes) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  // Returns the number of free buffers outside of the arena. They begin the list, and are used
+  // last.
+  size_t FreeOutside(int size_class) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   bool InArena(const void* memory) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
 
   Mutex mu_;
@@ -61,9 +64,6 @@ class PayloadPool {
   size_t outstanding_ ABSL_GUARDED_BY(mu_) = 0;
   absl::Span<char> arena_ ABSL_GUARDED_BY(mu_);
   size_t arena_used_ ABSL_GUARDED_BY(mu_) = 0;
-  size_t outstanding_in_arena_ ABSL_GUARDED_BY(mu_) = 0;
-  // So many buffers at the start of each list are outside of the arena, and are used last.
-  size_t free_outside_[kClasses] ABSL_GUARDED_BY(mu_) = {};
 };
 
 // Memory of the application that RDMA links can send without copying it while this object exists.
