@@ -66,6 +66,7 @@ class LinkEnd : private LinkEvents, private LinkAcceptor {
   // LinkAcceptor.
   LinkEvents* OnAccepted(Link* link) override;
   void BeforeEvents() override {}
+  int64_t events_ns() const override { return poller_->NowNs(); }
 
   const LinkCase case_;
   bool accepts_ = false;
