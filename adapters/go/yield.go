@@ -63,7 +63,7 @@ func (y *yielder) isLookDue(before, now time.Duration, hadRecords bool) bool {
 	if hadRecords {
 		y.idleSince = now
 	}
-	// While other goroutines keep the processor busy, the loop itself would wait for those 10 ms.
+	// While other goroutines keep the processor busy, the loop itself would wait up to 10 ms.
 	if now-before > emptyGoschedMax {
 		return false
 	}

@@ -19,7 +19,7 @@
 
 namespace hawser {
 
-// Runs the work of those threads in the strands of a NuRaftLoop. Each NuRaftTransport has one
+// Runs appends and commits in the strands of a NuRaftLoop. Each NuRaftTransport has one
 // instance, which it shares with its raft_servers, because their destructors call it.
 //
 // Threads: every method can be called on any thread.
