@@ -13,6 +13,8 @@ namespace {
 constexpr int64_t kPartNs = 50 * int64_t{1000000};
 // The shortest time after which TCP repeats a packet.
 constexpr int64_t kTimeoutNsMin = 200 * int64_t{1000000};
+// The kernel checks its limit of unsent bytes after so many.
+constexpr size_t kTcpWriteBytes = 8 * 1024;
 // How long an RDMA device repeats a frame that is not acknowledged.
 constexpr int64_t kRetriesNs = 500 * int64_t{1000000};
 
@@ -34,7 +36,9 @@ FakeLink::FakeLink(FakeProvider* provider, std::string remote_address, LinkEvent
       remote_address_(std::move(remote_address)),
       out_(&network_->PathOf(local_address_, remote_address_)),
       in_(&network_->PathOf(remote_address_, local_address_)),
-      events_(events) {}
+      events_(events) {
+  if (out_->tcp.has_value()) tcp_ = std::make_unique<FakeTcp>(*out_->tcp, network_->now_ns());
+}
 
 FakeLink::~FakeLink() {
   for (FakeBuffer* buffer : building_) buffer->Unref();
@@ -81,8 +85,8 @@ PathProperties FakeLink::path() const {
   const int64_t now_ns = provider_->clock_->NowNs();
   if (const auto other = other_.lock()) path.delivered_bytes = other->arrived_bytes_;
   path.undelivered_bytes = sent_bytes_ - std::min(sent_bytes_, path.delivered_bytes);
-  path.is_starting = stuck_until_ns_ == 0;
   if (provider_->network_->proxied()) return path;
+  if (tcp_ != nullptr) tcp_->Describe(now_ns, &path);
   if (now_ns < stuck_since_ns_ || now_ns >= stuck_until_ns_) return path;
   path.has_packets_in_flight = path.backs_off = true;
   path.machine_silent_ms = (now_ns - stuck_since_ns_) / kMs;
@@ -179,6 +183,7 @@ void FakeLink::Write() {
   // In a turn that takes long, the last write may be complete although its event was not handled.
   const bool busy = writing_ && now_ns <= written_ns_;
   if (busy || pending_.empty() || !up_ || out_->stalled) return;
+  if (tcp_ != nullptr) return WriteToTcp(now_ns);
   writing_ = true;
   int64_t leaves_ns = out_->buffered ? std::max(now_ns, out_->free_ns) : now_ns;
   for (FakeBuffer* buffer : pending_) {
@@ -192,6 +197,25 @@ void FakeLink::Write() {
   pending_.clear();
   out_->free_ns = leaves_ns;
   written_ns_ = (out_->buffered ? now_ns : leaves_ns) + out_->write_ns;
+  Schedule(written_ns_, EventKind::kWritten);
+}
+
+void FakeLink::WriteToTcp(int64_t now_ns) {
+  const FakeTcp::Line line = {out_->bytes_per_second,
+                              in_->delay_ns + out_->delay_ns + out_->foreign.At(now_ns)};
+  while (!pending_.empty() && tcp_->DrainedNs(unsent_bytes_max_, now_ns) == now_ns) {
+    FakeBuffer* const buffer = pending_.front();
+    const size_t bytes = std::min(kTcpWriteBytes, buffer->view().size() - taken_bytes_);
+    const int64_t passed_ns = tcp_->Write(bytes, line, now_ns);
+    taken_bytes_ += bytes;
+    if (taken_bytes_ < buffer->view().size()) continue;
+    taken_bytes_ = 0;
+    pending_.erase(pending_.begin());
+    Travel(buffer, now_ns, passed_ns);
+  }
+  writing_ = !pending_.empty();
+  // Linux reports a socket as writable when half of the limit is left.
+  written_ns_ = writing_ ? tcp_->DrainedNs(unsent_bytes_max_ / 2, now_ns) : now_ns;
   Schedule(written_ns_, EventKind::kWritten);
 }
 

@@ -8,11 +8,13 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "base/clock.h"
+#include "tests/support/fake_tcp.h"
 #include "transport/link/link.h"
 
 namespace hawser {
@@ -116,6 +118,11 @@ class FakeNetwork final : public Clock {
   // Sets whether writes are buffered, as by the kernel: the link stays writable while the path is
   // busy. The default is false.
   void SetBuffered(const std::string& from, const std::string& to, bool buffered);
+  // Gives later connections TCP's congestion control and limit of unsent bytes. REQUIRES: the
+  // bandwidth is set.
+  void SetTcp(const std::string& from, const std::string& to, const TcpShape& shape) {
+    PathOf(from, to).tcp = shape;
+  }
   // Delays everything that is sent from now on over the current connections, so that it arrives at
   // `until_ns` at the earliest, as if TCP had lost a segment. Does not affect later connections.
   void HoldUp(const std::string& from, const std::string& to, int64_t until_ns);
@@ -168,6 +175,7 @@ class FakeNetwork final : public Clock {
     int64_t write_ns = 0;
     int64_t bytes_per_second = 0;
     bool buffered = false;
+    std::optional<TcpShape> tcp;
     int64_t free_ns = 0;  // When the last buffered write will have been transmitted.
     bool stalled = false;
     int64_t drops_until_ns = 0;

@@ -56,6 +56,7 @@ class FakeLink : public Link, public std::enable_shared_from_this<FakeLink> {
   const std::string& remote_address() const override { return remote_address_; }
   int64_t earlier_attempts_ns() const override { return out_->earlier_attempts_ns; }
   bool writable() const override { return up_ && !writing_ && !out_->stalled; }
+  void set_unsent_bytes_max(size_t bytes) override { unsent_bytes_max_ = bytes; }
   FrameBuffer Allocate(size_t bytes) override;
   void Send(FrameBuffer frame, size_t bytes) override;
   void Discard(FrameBuffer frame) override { TakeBuilding(frame)->Unref(); }
@@ -129,6 +130,8 @@ class FakeLink : public Link, public std::enable_shared_from_this<FakeLink> {
   // Schedules an event, except on closed links, whose provider may not exist any more.
   void Schedule(int64_t at_ns, EventKind kind, const char* text = "");
   void Write();
+  // Passes as many pending bytes to TCP as its limit of unsent bytes allows.
+  void WriteToTcp(int64_t now_ns);
   // Returns the frame, which is no longer being built.
   FakeBuffer* TakeBuilding(FrameBuffer frame);
   // Returns when a packet that leaves at `leaves_ns` arrives, and delays later ones accordingly.
@@ -162,6 +165,9 @@ class FakeLink : public Link, public std::enable_shared_from_this<FakeLink> {
   int64_t read_ns_ = 0;
   std::vector<FakeBuffer*> building_;
   std::vector<FakeBuffer*> pending_;
+  std::unique_ptr<FakeTcp> tcp_;  // nullptr without FakeNetwork::SetTcp.
+  size_t unsent_bytes_max_ = 128 * 1024;
+  size_t taken_bytes_ = 0;  // The part of the first pending frame that TCP has.
 };
 
 }  // namespace hawser
