@@ -20,6 +20,8 @@ constexpr const char* kLinkKinds[] = {"none", "grpc", "rdma", "fake"};
 constexpr const char* kLaneNames[kLaneCount] = {"urgent", "append", "bulk"};
 constexpr const char* kPeerStates[] = {"idle", "connecting", "settling", "up"};
 constexpr const char* kDrainStates[] = {"", "draining", "drained"};
+constexpr const char* kWaitReasons[kWaitReasonCount] = {"network", "window", "credit", "send_ring",
+                                                        "memory"};
 constexpr const char* kEvidenceNames[kEvidenceCount] = {"heard", "silent", "refused", "stopped",
                                                         "restarted"};
 constexpr const char* kSelectorStates[kSelectorStateCount] = {
@@ -100,6 +102,7 @@ const char* LinkKindName(LinkKind kind) { return NameIn(kLinkKinds, kind); }
 const char* LaneName(Lane lane) { return NameIn(kLaneNames, lane); }
 const char* PeerStateName(PeerState state) { return NameIn(kPeerStates, state); }
 const char* DrainStateName(DrainState state) { return NameIn(kDrainStates, state); }
+const char* WaitReasonName(WaitReason reason) { return NameIn(kWaitReasons, reason); }
 const char* EvidenceName(Evidence evidence) { return NameIn(kEvidenceNames, evidence); }
 const char* SelectorStateName(SelectorState state) { return NameIn(kSelectorStates, state); }
 const char* SendResultName(SendResult result) { return NameIn(kSendResults, result); }

@@ -41,6 +41,18 @@ enum class DrainState : uint8_t {
 // Returns "draining" or "drained", and "" for kNone.
 const char* DrainStateName(DrainState state);
 
+// Why messages to a connected peer wait. docs/operating/runbook.md says what to change for each.
+enum class WaitReason : uint8_t {
+  kNetwork,   // The socket is full.
+  kWindow,    // This node holds them back, to keep a queue on the path or at the peer short.
+  kCredit,    // The peer has no memory for more.
+  kSendRing,  // All send slots of the RDMA link are in use.
+  kMemory,    // They are refused because of Options::memory_bytes_max, while others are queued.
+};
+
+inline constexpr int kWaitReasonCount = 5;
+const char* WaitReasonName(WaitReason reason);
+
 // How the messages of one type were encoded, in one direction.
 struct CodecTally {
   uint64_t predicted = 0;  // Messages in a short form.
@@ -264,6 +276,13 @@ struct PeerStatus {
   // True if this node has Options::fast_election, and the peer does not. No group in which the peer
   // votes has fast elections.
   bool lacks_fast_election = false;
+
+  // How long messages have waited since the peer was added, by WaitReason.
+  std::array<int64_t, kWaitReasonCount> waited_us{};
+  // How many bytes may be unacknowledged on `link`, and a word for operators that says how this
+  // window is chosen. 0 and empty without a link.
+  uint64_t window_bytes = 0;
+  std::string window_mode;
 };
 
 // The state of one endpoint. The counters start when the transport is created.

@@ -46,6 +46,7 @@ AppendDelay::Totals AppendDelay::TotalsOf(const PeerStatus& peer, int64_t now_ms
     totals.retransmitted += link.segments_retransmitted;
   }
   totals.responses = peer.response_times;
+  totals.waited_us = peer.waited_us;
   return totals;
 }
 
@@ -88,6 +89,17 @@ bool AppendDelay::FillPacketLoss(const Totals& begin, const Totals& now, Delay* 
   // A disk can be even slower.
   return delayed_us >= kSlowUs &&
          now.responses.Since(begin.responses).QuantileUs(0.5) <= 2 * delayed_us;
+}
+
+void AppendDelay::FillWaits(Stream* stream) const {
+  const auto found = windows_.find(stream->node());
+  if (found == windows_.end() || found->second.begin.time_ms == now_ms_) return;
+  const Totals& begin = found->second.begin;
+  for (int i = 0; i < stream->waits_size(); ++i) {
+    const double share = static_cast<double>(stream->waits(i).total_us() - begin.waited_us[i]) /
+                         static_cast<double>(1000 * (now_ms_ - begin.time_ms));
+    stream->mutable_waits(i)->set_recent_share(std::clamp(share, 0.0, 1.0));
+  }
 }
 
 void AppendDelay::Fill(const PeerStatus& peer, Delay* delay) const {

@@ -3,6 +3,7 @@
 
 // AppendDelay finds how long appends take, and what takes the time.
 
+#include <array>
 #include <cstdint>
 
 #include "absl/container/flat_hash_map.h"
@@ -22,6 +23,8 @@ class AppendDelay {
   void Update(const TransportStatus& status, int64_t now_ms);
   // Fills in the delay of `peer`, which must be part of the last status.
   void Fill(const PeerStatus& peer, Delay* delay) const;
+  // Fills in the recent shares of the waits that FillStream has added to `stream`.
+  void FillWaits(Stream* stream) const;
 
  private:
   // The totals of a peer at one time.
@@ -33,6 +36,7 @@ class AppendDelay {
     int64_t busy_us = 0;
     uint64_t segments = 0;
     uint64_t retransmitted = 0;
+    std::array<int64_t, kWaitReasonCount> waited_us{};
   };
   struct Window {
     Totals begin;

@@ -1,5 +1,8 @@
 #include "admin/diagnosis/wording.h"
 
+#include <cmath>
+#include <vector>
+
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
@@ -39,6 +42,19 @@ std::string LinkNote(const Stream& stream) {
 std::string SlowNote(const Delay& delay) {
   if (delay.cause().empty()) return "";
   return absl::StrCat("slow: ", absl::StrReplaceAll(delay.cause(), {{"_", " "}}));
+}
+
+std::string WaitsNote(const Stream& stream) {
+  std::vector<Wait> waits(stream.waits().begin(), stream.waits().end());
+  absl::c_stable_sort(
+      waits, [](const Wait& a, const Wait& b) { return a.recent_share() > b.recent_share(); });
+  std::string note;
+  for (const Wait& wait : waits) {
+    if (wait.recent_share() < 0.01) break;
+    absl::StrAppend(&note, note.empty() ? "" : ", ", wait.reason(), " ",
+                    std::lround(100 * wait.recent_share()), " %");
+  }
+  return note;
 }
 
 }  // namespace hawser::admin

@@ -27,6 +27,9 @@ std::string LinkNote(const Stream& stream);
 
 // Returns "slow: " and the cause of `delay`, or "" if the follower is not slow.
 std::string SlowNote(const Delay& delay);
+// Returns for what the messages of `stream` have recently waited, the longest first:
+// "network 92 %, window 3 %". Returns "" if no reason has a hundredth of the time.
+std::string WaitsNote(const Stream& stream);
 
 }  // namespace hawser::admin
 

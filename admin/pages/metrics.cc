@@ -194,6 +194,13 @@ constexpr FigureOf<Stream> kStreamFigures[] = {
          emit(cause, stream.delay().cause() == cause ? 1 : 0);
        }
      }},
+    {"hawser_send_wait_seconds_total", kCounter, "reason",
+     "How long messages have waited for: network, window, credit, send_ring or memory.",
+     [](const Stream& stream, Emit emit) {
+       for (const Wait& wait : stream.waits()) emit(wait.reason(), D(wait.total_us()) / 1e6);
+     }},
+    {"hawser_send_window_bytes", kGauge, nullptr, "How many bytes may be unacknowledged.",
+     [](const Stream& stream, Emit emit) { emit("", D(stream.window_bytes())); }},
     {"hawser_tcp_segments_total", kCounter, "kind",
      "TCP segments of the current connection: all with data, and those that repeat a lost one.",
      [](const Stream& stream, Emit emit) {

@@ -52,6 +52,9 @@ std::string LinkCell(const Stream& stream) {
   if (stream.lacks_fast_election()) {
     absl::StrAppend(&note, note.empty() ? "" : "; ", "the peer lacks fast_election");
   }
+  if (const std::string waits = WaitsNote(stream); !waits.empty()) {
+    absl::StrAppend(&note, note.empty() ? "" : "; ", "limited by ", waits);
+  }
   return Cell("Link", LinkName(stream.link()), note);
 }
 
@@ -179,6 +182,15 @@ HttpResponse FrontPage(const StreamList& list, const History& history, absl::Tim
                    TransfersCard(list), GroupsCard(history), "</div></div>"));
 }
 
+std::string LimitRows(const Stream& stream) {
+  if (stream.window_bytes() == 0) return "";
+  const std::string waits = WaitsNote(stream);
+  return absl::StrCat("<tr><td>Limited by</td>",
+                      Cell("", waits.empty() ? "nothing" : waits, "in the last seconds"),
+                      "</tr><tr><td>Window</td>",
+                      Cell("", BytesText(stream.window_bytes()), stream.window_mode()), "</tr>");
+}
+
 std::string StateCard(const Stream& stream) {
   const auto reason = [](const std::string& name, const std::string& text) {
     return name.empty() || name == "none" ? kNoValue : absl::StrCat(name, ": ", text);
@@ -192,7 +204,7 @@ std::string StateCard(const Stream& stream) {
       EscapeHtml(stream.state() == "up" ? kNoValue
                                         : reason(stream.state_reason(), stream.state_text())),
       "</td></tr><tr><td>Link</td>", Cell("", LinkName(stream.link()), stream.link_reason()),
-      "</tr>");
+      "</tr>", LimitRows(stream));
   if (!stream.rdma_text().empty()) {
     const bool has_rdma =
         std::any_of(stream.links().begin(), stream.links().end(),

@@ -133,6 +133,7 @@ SharedSnapshot StatusPoller::Look(const SharedSnapshot& before) {
     CountOutages(before, peer, stream);
     lag_.Fill(peer, stream->mutable_behind());
     delay_.Fill(peer, stream->mutable_delay());
+    delay_.FillWaits(stream);
     keys.push_back(StateKey(peer));
     // The old keys have the same order as the streams of `before`.
     const auto old = std::find(keys_.begin(), keys_.end(), keys.back());

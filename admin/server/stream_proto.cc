@@ -142,6 +142,13 @@ void FillQueues(const PeerStatus& peer, Stream* stream) {
   FillTally(peer.handed_over, stream->mutable_handed_over());
   stream->set_frames_unacknowledged(peer.frames_unacknowledged);
   stream->set_credit_units_left(peer.credit_units_left);
+  stream->set_window_bytes(peer.window_bytes);
+  stream->set_window_mode(peer.window_mode);
+  for (int i = 0; i < kWaitReasonCount; ++i) {
+    Wait* const wait = stream->add_waits();
+    wait->set_reason(WaitReasonName(static_cast<WaitReason>(i)));
+    wait->set_total_us(peer.waited_us[i]);
+  }
   stream->set_frames_held(peer.frames_held);
   stream->set_leased_bytes(peer.leased_bytes);
   FillCounts(

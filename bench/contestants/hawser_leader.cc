@@ -74,6 +74,16 @@ class HawserLeader : public LeaderSide, private RaftHandler {
     return drops_;
   }
 
+  void TakeWaits(Measurement* measurement) override {
+    const TransportStatus status = node_.transport().Describe();
+    for (int i = 0; i < kWaitReasonCount; ++i) {
+      const int64_t before_us = std::exchange(waited_us_[i], 0);
+      for (const PeerStatus& peer : status.peers) waited_us_[i] += peer.waited_us[i];
+      (*measurement->mutable_waited_seconds())[WaitReasonName(static_cast<WaitReason>(i))] =
+          static_cast<double>(waited_us_[i] - before_us) / 1e6 / workload_.followers();
+    }
+  }
+
  private:
   bool Connected() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) {
     return connected_ == workload_.followers();
@@ -183,6 +193,7 @@ class HawserLeader : public LeaderSide, private RaftHandler {
   int connected_ ABSL_GUARDED_BY(mu_) = 0;
   uint64_t drops_ ABSL_GUARDED_BY(mu_) = 0;
   bool stopping_ ABSL_GUARDED_BY(mu_) = false;
+  std::array<int64_t, kWaitReasonCount> waited_us_{};  // The sums of the last TakeWaits.
 
   // Must be the last data member, so that its callbacks end before the others are destroyed.
   HawserNode node_;

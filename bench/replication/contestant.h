@@ -55,6 +55,8 @@ class LeaderSide {
   // Returns the number of messages refused or lost since the start. Contestants that cannot lose
   // messages return 0.
   virtual uint64_t drops() const { return 0; }
+  // Sets Measurement::waited_seconds for the time since the last call, if the contestant knows it.
+  virtual void TakeWaits(Measurement* /*measurement*/) {}
 
  protected:
   // Sends the messages that leader_->NextMessage() returns. May release mu_ while it sends.

@@ -95,6 +95,7 @@ Measurement RunPhase(const PhaseGoal& goal, const Workload& workload, LeaderSide
   }
   Measurement measurement = leader->Result();
   measurement.mutable_metrics()->set_drops(static_cast<double>(side->drops() - drops_before));
+  side->TakeWaits(&measurement);
   return measurement;
 }
 

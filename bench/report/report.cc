@@ -134,10 +134,14 @@ std::string FormatTables(const Results& run) {
   for (int i = 0; i < run.summary_size();) {
     const std::string name = WorkloadName(run.summary(i).workload());
     Table table(Columns(has_system_calls));
+    std::string limits;
     for (; i < run.summary_size() && WorkloadName(run.summary(i).workload()) == name; ++i) {
       table.Add(Row(run.summary(i), has_system_calls));
+      if (run.summary(i).limited_by().empty()) continue;
+      absl::StrAppend(&limits, limits.empty() ? "\n" : "", run.summary(i).workload().contestant(),
+                      " was limited by: ", run.summary(i).limited_by(), "\n");
     }
-    absl::StrAppend(&text, "\n", name, "\n\n", table.Format());
+    absl::StrAppend(&text, "\n", name, "\n\n", table.Format(), limits);
   }
   return absl::StrCat(text, Legend(run), FormatWarnings(run));
 }

@@ -1,9 +1,11 @@
 #include "bench/report/summary.h"
 
 #include <algorithm>
+#include <cmath>
 #include <map>
 #include <string>
 
+#include "absl/strings/str_cat.h"
 #include "bench/report/json_file.h"
 #include "bench/report/table.h"
 
@@ -41,6 +43,25 @@ std::string VerdictOf(const std::vector<Measurement>& measurements, const Worklo
     if (theirs[round] > 0) ratios.push_back(ours / theirs[round]);
   }
   return ratios.empty() ? "" : RatioOf(ratios).Format();
+}
+
+// Returns Summary::limited_by.
+std::string LimitsOf(const std::vector<Measurement>& measurements, const std::string& key) {
+  double seconds = 0;
+  std::map<std::string, double> waits;
+  for (const Measurement& each : measurements) {
+    if (KeyOf(each.workload()) != key) continue;
+    seconds += each.seconds();
+    for (const auto& wait : each.waited_seconds()) waits[wait.first] += wait.second;
+  }
+  std::string text;
+  for (const auto& [reason, waited] : waits) {
+    if (waited <= seconds / 100) continue;
+    // The waits include the end of a phase, in which the last entries drain.
+    absl::StrAppend(&text, text.empty() ? "" : ", ", reason, " ",
+                    std::lround(100 * std::min(waited / seconds, 1.0)), " %");
+  }
+  return text.empty() && !waits.empty() ? "nothing" : text;
 }
 
 void AddRatios(const std::vector<Measurement>& measurements, std::vector<Summary>* summaries) {
@@ -92,6 +113,7 @@ std::vector<Summary> Summarize(const std::vector<Measurement>& measurements) {
     Summary& summary = summaries.emplace_back();
     *summary.mutable_workload() = first.workload();
     summary.set_rounds(static_cast<int>(all.size()));
+    summary.set_limited_by(LimitsOf(measurements, key));
     SummarizeFields(all, summary.mutable_median(), summary.mutable_min(), summary.mutable_max());
   }
   AddRatios(measurements, &summaries);

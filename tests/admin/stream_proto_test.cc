@@ -60,7 +60,8 @@ TEST(StreamProtoTest, EveryFieldOfAStreamIsFilled) {
   peer.connects = peer.disconnects = peer.switches = peer.upgrades = peer.fallbacks = 12;
   peer.calls_waiting = peer.calls_served = peer.calls_received = peer.answers_late = 13;
   peer.calls_done[static_cast<int>(CallStatus::kNotSent)] = 14;
-  peer.messages_copied_out = 15;
+  peer.messages_copied_out = peer.window_bytes = 15;
+  peer.window_mode = "words";
   peer.entries_acknowledged = 16;
   peer.down_ms = peer.silent_ms = 17;
   peer.snapshots = {18, 19, 20};

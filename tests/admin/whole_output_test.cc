@@ -63,6 +63,9 @@ void AddQueues(uint64_t n, PeerStatus* peer) {
   peer->leased_bytes = 41;
   peer->frames_held = 42;
   peer->refused[1] = 43 * n;
+  peer->waited_us = {44000, 45000, 46000, 47000, 48000};
+  peer->window_bytes = 49000;
+  peer->window_mode = "follows_tcp";
 }
 
 void AddCounters(uint64_t n, PeerStatus* peer) {

@@ -9,7 +9,7 @@
 #include "base/log.h"
 #include "tests/sim/scenario.h"
 #include "tests/sim/simulation.h"
-#include "transport/stream/send_window.h"
+#include "transport/stream/send_policy.h"
 
 namespace hawser {
 namespace {
@@ -283,7 +283,7 @@ TEST_P(UrgentBoundTest, UrgentMessagesArriveWithinLimitAtTwoMegabytesPerSecond) 
   ASSERT_TRUE(result.ok) << result.failure;
   // All bytes that may be unacknowledged at the start, including urgent ones, and the latency.
   int64_t bytes_ahead = 8 * 1024;
-  if (appends || bulk) bytes_ahead += SendWindow::kStartBytes * 5 / 4;
+  if (appends || bulk) bytes_ahead += SendLimits().window_bytes * 5 / 4;
   const int64_t bound_ns =
       bytes_ahead * 1000000000 / scenario.bytes_per_second + 2 * scenario.delay_us * 1000;
   const int64_t longest_ns = result.counts.longest_ns[static_cast<int>(Lane::kUrgent)];

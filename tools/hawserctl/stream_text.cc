@@ -135,6 +135,20 @@ void AppendLinks(const admin::Stream& stream, std::string* text) {
   }
 }
 
+void AppendLimits(const admin::Stream& stream, std::string* text) {
+  if (stream.window_bytes() == 0) return;
+  const std::string recent = admin::WaitsNote(stream);
+  absl::StrAppend(text, "limited by: ", recent.empty() ? "nothing" : recent,
+                  " in the last seconds\n");
+  for (const admin::Wait& wait : stream.waits()) {
+    if (wait.total_us() == 0) continue;
+    absl::StrAppend(text, "  total wait for ", wait.reason(), ": ", DurationText(wait.total_us()),
+                    "\n");
+  }
+  absl::StrAppend(text, "window: ", BytesText(stream.window_bytes()), ", ", stream.window_mode(),
+                  "\n");
+}
+
 void AppendLedger(const admin::Stream& stream, std::string* text) {
   const admin::Ledger& ledger = stream.ledger();
   absl::StrAppend(text, "ledger: accepted ", TallyText(ledger.accepted()), " = queued ",
@@ -325,6 +339,7 @@ std::string StreamText(const admin::Stream& stream) {
                     TallyText(lane.in_flight()), BytesText(lane.unacknowledged_frame_bytes())});
   }
   absl::StrAppend(&text, Table(rows));
+  AppendLimits(stream, &text);
   AppendLedger(stream, &text);
   AppendTraffic("sent", stream.sent(), &text);
   AppendTraffic("received", stream.received(), &text);

@@ -62,7 +62,6 @@ struct PathProperties {
   int64_t shortest_round_trip_us = 0;
   int64_t round_trip_us = 0;  // The recent average.
   uint64_t congestion_window_bytes = 0;
-  bool is_starting = false;  // True until TCP has found a limit of the path for the first time.
   // See LinkStatus.
   uint64_t segments_sent = 0;
   uint64_t segments_retransmitted = 0;

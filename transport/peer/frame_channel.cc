@@ -45,7 +45,7 @@ FrameChannel::FrameChannel(Turn* turn, LinkKind kind, LinkRecorder* recorder, ui
       receive_credit_(CreditUnitBytes(kind), WindowBytes(kind, turn->options()),
                       turn->counters_start()),
       send_(turn->counters_start()),
-      window_(int64_t{turn->options().queue_delay_us} * 1000),
+      policy_(int64_t{turn->options().queue_delay_us} * 1000),
       receive_(turn->options().tuning, turn->counters_start()) {}
 
 FrameChannel::~FrameChannel() {
@@ -169,22 +169,17 @@ void FrameChannel::Resend(const ResendLog::Tail& tail) {
   unflushed_ = true;
 }
 
-void FrameChannel::UpdateWriteLimits() {
+void FrameChannel::UpdateLimits() {
   const int64_t now_ns = turn_->now_ns();
   if (now_ns < limits_due_ns_) return;
-  constexpr int64_t kRecentNs = 1000 * kMs;
-  const bool has_recent_count = now_ns < limits_due_ns_ + kRecentNs;
   limits_due_ns_ = now_ns + 20 * kMs;
   const PathProperties path = kind_ == LinkKind::kGrpc ? link_->path() : PathProperties();
-  window_.set_network_ns(path.round_trip_us * 1000);
-  const uint64_t before = std::exchange(retransmitted_, path.segments_retransmitted);
-  if (has_recent_count && before < retransmitted_) lossy_until_ns_ = now_ns + kRecentNs;
-  const WriteLimits::Path tcp = {path.congestion_window_bytes, path.round_trip_us * 1000,
-                                 path.is_starting, now_ns < lossy_until_ns_};
-  write_limits_ = WriteLimits::For(window_, tcp, now_ns);
-  const size_t bytes = write_limits_.unsent_bytes;
+  policy_.OnPath({path.congestion_window_bytes, path.round_trip_us * 1000,
+                  (path.shortest_round_trip_us + path.queued_us) * 1000},
+                 now_ns);
+  const size_t bytes = limits().unsent_bytes;
   // Each change takes a system call.
-  if (bytes > 2 * unsent_bytes_max_ || 2 * bytes < unsent_bytes_max_) {
+  if (3 * bytes > 4 * unsent_bytes_max_ || 3 * bytes < 2 * unsent_bytes_max_) {
     unsent_bytes_max_ = bytes;
     link_->set_unsent_bytes_max(bytes);
   }

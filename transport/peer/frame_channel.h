@@ -19,9 +19,8 @@
 #include "transport/memory/message_pool.h"
 #include "transport/stream/link_counters.h"
 #include "transport/stream/resend_log.h"
-#include "transport/stream/send_window.h"
+#include "transport/stream/send_policy.h"
 #include "transport/stream/turn.h"
-#include "transport/stream/write_limits.h"
 #include "transport/wire/frame.h"
 #include "transport/wire/frame_bodies.h"
 
@@ -128,10 +127,10 @@ class FrameChannel {
   bool needs_whole_frames() const { return checksums_ || recorder_ != nullptr; }
   // Sends a control frame. Returns false if there is too little credit.
   bool SendControl(FrameType type, absl::string_view body);
-  // Adapts write_limits() to the path, and passes the limit for unsent bytes to the link. Takes a
+  // Adapts limits() to the path, and passes the limit for unsent bytes to the link. Takes a
   // system call every 20 ms at most.
-  void UpdateWriteLimits();
-  const WriteLimits& write_limits() const { return write_limits_; }
+  void UpdateLimits();
+  const SendLimits& limits() const { return policy_.limits(); }
   // Makes the link send the frames since the last Flush, if there are any.
   void Flush() {
     if (std::exchange(unflushed_, false) && link_ != nullptr) link_->Flush();
@@ -163,8 +162,8 @@ class FrameChannel {
 
   SendSequence& send() { return send_; }
   const SendSequence& send() const { return send_; }
-  SendWindow& window() { return window_; }
-  const SendWindow& window() const { return window_; }
+  SendPolicy& policy() { return policy_; }
+  const SendPolicy& policy() const { return policy_; }
   ReceiveSequence& receive() { return receive_; }
   const ReceiveSequence& receive() const { return receive_; }
   ReceiveCredit& receive_credit() { return receive_credit_; }
@@ -185,11 +184,8 @@ class FrameChannel {
   const uint64_t link_number_;
   Link* link_ = nullptr;
   uint32_t frame_bytes_max_ = 0;
-  WriteLimits write_limits_;
-  int64_t limits_due_ns_ = 0;   // When UpdateWriteLimits looks at the path again.
-  uint64_t retransmitted_ = 0;  // The segments that TCP had repeated at the last update.
-  int64_t lossy_until_ns_ = 0;
-  size_t unsent_bytes_max_ = 0;  // What UpdateWriteLimits has passed to the link.
+  int64_t limits_due_ns_ = 0;    // When UpdateLimits looks at the path again.
+  size_t unsent_bytes_max_ = 0;  // What UpdateLimits has passed to the link.
   bool has_arrival_ = false;     // True if a frame has arrived since TakeActivity.
   bool unflushed_ = false;
   bool checksums_ = false;
@@ -202,7 +198,7 @@ class FrameChannel {
   ResendLog resend_log_{&send_credit_};
   std::unique_ptr<LinkCompression> compression_;
   SendSequence send_;
-  SendWindow window_;
+  SendPolicy policy_;
   ReceiveSequence receive_;
 };
 

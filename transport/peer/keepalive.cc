@@ -28,23 +28,6 @@ constexpr int64_t kBusyNs = 1000 * kMs;
 constexpr int64_t kScarceIntervalNs = 2000 * kMs;
 constexpr uint32_t kScarceUnits = 8;
 constexpr int64_t kStalledNs = 10000 * kMs;
-// On a shorter path, TCP has many round trips between two keepalives.
-constexpr int64_t kLongPathNs = 10 * kMs;
-constexpr uint64_t kBurstBytes = 16 * 1024;
-
-// Returns true if a burst is on its way while TCP still looks for the limit of the path. A small
-// write would make BBR discard that measurement, because the sender seems to lack data. BBR would
-// never end its startup phase, in which each burst overflows the network's queue.
-bool BurstReplacesKeepalive(const Options& options, FrameChannel* frames) {
-  const int64_t path_ns = frames->window().shortest_ns();
-  if (options.fast_election != FastElection::kOff || frames->kind() != LinkKind::kGrpc ||
-      path_ns < kLongPathNs || path_ns >= options.peer_silent_ms * kMs / kUnusedPart ||
-      frames->send().sent() == frames->send().acked() || frames->link() == nullptr) {
-    return false;
-  }
-  const PathProperties path = frames->link()->path();
-  return path.is_starting && !path.backs_off && path.undelivered_bytes >= kBurstBytes;
-}
 
 }  // namespace
 
@@ -88,7 +71,7 @@ bool Keepalive::OnPong(uint64_t timestamp) {
   if (ping_sent_ns_ == 0 || timestamp != static_cast<uint64_t>(ping_sent_ns_)) return false;
   rtt_ns_ = turn_->now_ns() - ping_sent_ns_;
   ping_sent_ns_ = 0;
-  frames_->window().OnPong(rtt_ns_);
+  frames_->policy().OnPong(rtt_ns_, turn_->now_ns());
   pongs_ = pings_sent_;
   // Running the timers now saves the wake-ups that were to check for this PONG.
   turn_->WakeAt(quiet_ ? turn_->now_ns() : next_ping_ns_);
@@ -124,9 +107,7 @@ bool Keepalive::MaySkipPing() {
 
 void Keepalive::OnBeat() {
   next_ping_ns_ = turn_->BeatAfter(turn_->now_ns());
-  const bool skips = MaySkipPing();
-  if ((skips && ping_sent_ns_ == 0) ||
-      (skipped_pings_ < kSkippedPingsMax && BurstReplacesKeepalive(turn_->options(), frames_))) {
+  if (MaySkipPing() && ping_sent_ns_ == 0) {
     ++skipped_pings_;
   } else if (ping_sent_ns_ == 0) {
     SendPing();

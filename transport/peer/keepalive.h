@@ -25,7 +25,6 @@ namespace hawser {
 // and hardly wakes the node. Any frame from the peer replaces the next PING, and timers wait up to
 // 100 ms for a turn that happens anyway. A link without messages may be silent for a tenth of
 // Options::peer_silent_ms. A PING is still sent once in ten beats, to measure the round trip.
-// On a long path, a burst of data likewise replaces PINGs and ACKs during the startup of TCP.
 //
 // Each Session has one instance. Loop thread only.
 class Keepalive {

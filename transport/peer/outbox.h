@@ -107,6 +107,7 @@ class Outbox {
   void Trim() { queue_.Trim(); }
 
   bool empty() const { return ledger_.queued.messages == 0; }
+  bool lacks_memory() const { return admission_->lacks_memory(); }
   Tally queued(Lane lane) const { return queue_.tally(lane); }
   const Ledger& ledger() const { return ledger_; }
   // REQUIRES: neither `ledger` nor the Outbox has messages that are queued or in flight.

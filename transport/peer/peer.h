@@ -188,7 +188,7 @@ class Peer {
   }
   // Returns the shortest round trip of the link that carries messages, or 0.
   int64_t ShortestRoundTripNs() const {
-    return epochs_.sending() == nullptr ? 0 : epochs_.sending()->frames().window().shortest_ns();
+    return epochs_.sending() == nullptr ? 0 : epochs_.sending()->frames().policy().shortest_ns();
   }
   RemoteVoter AsVoter() const;
   // Sends up to kVoterReportsMax reports. Returns false if there is no link or no credit for them.

@@ -41,6 +41,14 @@ void FillLink(const Session& link, LinkStatus* status) {
   status->segments_retransmitted = path.segments_retransmitted;
 }
 
+void FillCurrentLink(const Session& link, PeerStatus* status) {
+  status->link = link.kind();
+  status->checksums = link.frames().trailer_bytes() > 0;
+  status->rtt_us = link.keepalive().rtt_ns() / 1000;
+  status->window_bytes = link.frames().limits().window_bytes;
+  status->window_mode = link.frames().policy().ModeName();
+}
+
 // Returns the messages that other threads have sent and that are not queued yet.
 Tally HandedOver(Tally entered, Tally queued) {
   // Another thread may have changed only one of the two counters.
@@ -129,8 +137,6 @@ PeerStatus Peer::Describe(absl::Span<const GroupStatus> groups) const {
   status.draining_there = admission_->draining_there();
   status.since_ms = (turn_->now_ns() - since_ns_) / kMs;
   if (!links_.can_carry()) status.down_ms = (turn_->now_ns() - down_since_ns_) / kMs;
-  const Session* const link = CurrentLink();
-  status.link = link == nullptr ? LinkKind::kNone : link->kind();
   status.pinned = choice_.pinned();
   const LinkSelection& selection = choice_.selection();
   status.selector_state = selection.state;
@@ -141,7 +147,6 @@ PeerStatus Peer::Describe(absl::Span<const GroupStatus> groups) const {
   const bool has_rdma = rdma != nullptr && rdma->keepalive().HasPong(1);
   status.rdma_text = has_rdma ? DescribeSize(*rdma, turn_->options()) : choice_.rdma_text();
   status.rdma_paths = DescribePaths(rdma);
-  status.checksums = link != nullptr && link->frames().trailer_bytes() > 0;
   const SendStream& send = epochs_.send();
   status.receive_epoch = epochs_.receive().epoch();
   status.entries_waiting = outbox_.entries().waiting;
@@ -180,7 +185,8 @@ PeerStatus Peer::Describe(absl::Span<const GroupStatus> groups) const {
     status.stalled = status.stalled || attached->keepalive().Stalled();
     if (i < kLinkStatusCount) FillLink(*attached, &status.links[i]);
   }
-  status.rtt_us = link == nullptr ? 0 : link->keepalive().rtt_ns() / 1000;
+  status.waited_us = sender_.waits().TotalsUs(turn_->now_ns());
+  if (CurrentLink() != nullptr) FillCurrentLink(*CurrentLink(), &status);
   return status;
 }
 

@@ -147,6 +147,13 @@ class AdmissionControl {
     return queue.refused.exchange(false, std::memory_order_relaxed);
   }
 
+  // Returns true from when the budget refuses a message until its queue is half empty.
+  bool lacks_memory() const {
+    return std::any_of(queues_.begin(), queues_.end(), [](const Queue& queue) {
+      return queue.full_units.load(std::memory_order_relaxed) != Queue::kNeverFull;
+    });
+  }
+
   // Makes the node a peer, or removes it.
   void Open() {
     membership_.store(Membership::kPeer);

@@ -9,8 +9,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "tests/transport/node/probed_node.h"
-#include "transport/stream/send_window.h"
-#include "transport/stream/write_limits.h"
+#include "transport/stream/send_policy.h"
 
 namespace hawser {
 namespace {
@@ -39,32 +38,6 @@ class SendingTest : public ProbedNodeTest {
     cluster_.RunFor(10);
     EXPECT_EQ(b_->raft.messages.at(index).data.at(0), Text(bytes));
     return units;
-  }
-  // Returns the size of the first write after 160 KB of appends have waited for the link.
-  size_t FirstWriteAfterStall(bool with_vote) {
-    Stall(true);
-    for (int i = 0; i < 20; ++i) Append(i, Text(8000));
-    if (with_vote) a_->Send(2, 0, TestMessage(MessageType::kVote), {});
-    cluster_.Settle();
-    links_.probe.writes.clear();
-    Stall(false);
-    cluster_.RunFor(10);
-    return links_.probe.writes.at(0);
-  }
-  // Returns the bytes in flight after entries have filled a path for which TCP reports 100 ms.
-  uint64_t InFlightBehindQueue(uint64_t commit) {
-    Open();
-    cluster_.network.SetBandwidth(FakeAddress(1), FakeAddress(2), 2000000);
-    cluster_.network.SetBuffered(FakeAddress(1), FakeAddress(2), true);
-    links_.probe.path.round_trip_us = 100000;
-    for (int i = 0; i < 600; ++i) {
-      const TestAppend append(i, std::string(10000, 'x'));
-      MessageView view = append.view();
-      view.commit = commit;
-      EXPECT_EQ(a_->Send(2, 0, view, {}), SendResult::kAccepted);
-    }
-    cluster_.RunFor(1200);
-    return Status().ledger.in_flight.bytes;
   }
   // Sends an append, to which the peer responds after 20 ms.
   void AppendAndRespond(uint64_t index, size_t bytes) {
@@ -99,13 +72,27 @@ TEST_F(SendingTest, FrameThatIsNotSentIsReturnedToItsLink) {
   EXPECT_EQ(links_.probe.open_frames, 0);
 }
 
-TEST_F(SendingTest, WriteThatStartsWithAnUrgentMessageIsShort) {
+TEST_F(SendingTest, WaitCountsFromAStallUntilItsEndOrThatOfTheLink) {
+  const auto waited_ms = [this] {
+    return Status().waited_us[static_cast<int>(WaitReason::kNetwork)] / 1000;
+  };
   Open();
-  EXPECT_GT(FirstWriteAfterStall(/*with_vote=*/false), 160000u);
-  const size_t bytes = FirstWriteAfterStall(/*with_vote=*/true);
-  EXPECT_GT(bytes, 16 * 1024u);
-  EXPECT_LE(bytes, 32 * 1024u);
-  EXPECT_EQ(b_->raft.messages.size(), 41u);
+  Stall(true);
+  cluster_.RunFor(1000);
+  EXPECT_EQ(waited_ms(), 0);
+  Append(1);
+  cluster_.RunFor(300);
+  Stall(false);
+  cluster_.RunFor(1000);
+  EXPECT_EQ(waited_ms(), 300);
+
+  Stall(true);
+  Append(2);
+  cluster_.RunFor(200);
+  for (const NodeId node : {1, 2}) cluster_.network.RefuseDials(FakeAddress(node), true);
+  cluster_.network.Cut(FakeAddress(1), FakeAddress(2));
+  cluster_.RunFor(2000);
+  EXPECT_EQ(waited_ms(), 500);
 }
 
 TEST_F(SendingTest, UnsentBytesOfTheSystemAreLimitedOnceIfThePathStays) {
@@ -114,34 +101,7 @@ TEST_F(SendingTest, UnsentBytesOfTheSystemAreLimitedOnceIfThePathStays) {
     Append(i, std::string(200000, 'x'));
     cluster_.RunFor(100);
   }
-  EXPECT_EQ(links_.probe.unsent_limits, std::vector<size_t>{WriteLimits().unsent_bytes});
-}
-
-TEST_F(SendingTest, OnlyARecentRetransmissionRaisesTheUnsentBytes) {
-  links_.probe.path.congestion_window_bytes = 30000;
-  links_.probe.path.round_trip_us = 10000;
-  Open();
-  const auto limit_after = [this](int pause_ms, int retransmissions) {
-    cluster_.RunFor(pause_ms);
-    links_.probe.path.segments_retransmitted += retransmissions;
-    Append(1000, std::string(1000000, 'x'));
-    cluster_.RunFor(10);
-    return links_.probe.unsent_limits.back();
-  };
-  EXPECT_EQ(limit_after(100, 0), 12000u);
-  EXPECT_EQ(limit_after(100, 1), WriteLimits::kUnsentBytesUsual);
-  EXPECT_EQ(limit_after(2000, 1), 12000u);
-}
-
-TEST_F(SendingTest, FirstWriteToAnIdleLinkFillsTheWindowOfTcp) {
-  links_.probe.path.congestion_window_bytes = 100000;
-  links_.probe.path.round_trip_us = 20000;
-  Open();
-  Append(1, std::string(200000, 'x'));
-  ASSERT_TRUE(Arrive(1));
-  EXPECT_GT(links_.probe.writes.at(0), 90000u);
-  EXPECT_LE(links_.probe.writes.at(0), 100000u);
-  EXPECT_LT(links_.probe.writes.at(1), 50000u) << "the limit and one deferred frame";
+  EXPECT_EQ(links_.probe.unsent_limits, std::vector<size_t>{SendLimits().unsent_bytes});
 }
 
 TEST_F(SendingTest, WindowGrowsOnALongPathWithoutQueues) {
@@ -150,15 +110,7 @@ TEST_F(SendingTest, WindowGrowsOnALongPathWithoutQueues) {
   const std::string payload(30000, 'x');
   for (int i = 0; i < 100; ++i) Append(i, payload);
   EXPECT_TRUE(cluster_.RunUntil(
-      [&] { return Status().ledger.in_flight.bytes > SendWindow::kStartBytes * 3 / 2; }, 300));
-}
-
-TEST_F(SendingTest, EntriesForWhichACommitWaitsFillTheRoundTripOfTcp) {
-  EXPECT_GT(InFlightBehindQueue(/*commit=*/0), 200000u);
-}
-
-TEST_F(SendingTest, CommittedEntriesKeepTheQueueShort) {
-  EXPECT_LT(InFlightBehindQueue(/*commit=*/1000), 70000u);
+      [&] { return Status().ledger.in_flight.bytes > SendLimits().window_bytes * 3 / 2; }, 300));
 }
 
 TEST_F(SendingTest, QueuedMessagesCountForTheBusiestGroups) {

@@ -8,7 +8,7 @@
 
 #include "tests/support/fake_node.h"
 #include "tests/support/test_messages.h"
-#include "transport/stream/send_window.h"
+#include "transport/stream/send_policy.h"
 
 namespace hawser {
 namespace {
@@ -223,7 +223,7 @@ TEST_F(PeerFlowTest, UnacknowledgedBytesAreLimitedByTheWindow) {
   cluster_.RunFor(20);
   const PeerStatus status = a_->Describe(2);
   EXPECT_GT(status.queued[1].messages, 100u);
-  EXPECT_LE(status.in_flight[1].bytes, SendWindow::kStartBytes);
+  EXPECT_LE(status.in_flight[1].bytes, SendLimits().window_bytes);
   ASSERT_TRUE(cluster_.RunUntil([&] { return Acknowledged(200); }));
 }
 

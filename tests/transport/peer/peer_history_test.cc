@@ -17,7 +17,7 @@
 #include "codec/history_body.h"
 #include "tests/support/fake_node.h"
 #include "tests/support/test_messages.h"
-#include "transport/stream/send_window.h"
+#include "transport/stream/send_policy.h"
 #include "transport/wire/frame.h"
 
 namespace hawser {
@@ -325,9 +325,9 @@ TEST_F(PeerHistoryTest, OneTurnCompressesTheWholeWindowAndHeartbeatsOvertakeTheR
     };
     for (size_t queued = 0; queued < 2 * kMiB; queued += bytes) Append(Repeated(bytes));
     a_->Turn();
-    EXPECT_GT(in_flight(), SendWindow::kStartBytes * 9 / 10) << bytes;
+    EXPECT_GT(in_flight(), SendLimits().window_bytes * 9 / 10) << bytes;
     for (int turn = 0; turn < 5; ++turn) a_->Turn();
-    EXPECT_LE(in_flight(), SendWindow::kStartBytes) << bytes;
+    EXPECT_LE(in_flight(), SendLimits().window_bytes) << bytes;
     a_->Send(2, 0, TestMessage(MessageType::kHeartbeat));
     const auto& messages = b_->raft.messages;
     ASSERT_TRUE(cluster_->RunUntil([&] { return messages.size() * bytes > kMiB / 2; }));

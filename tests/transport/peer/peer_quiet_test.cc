@@ -113,47 +113,5 @@ TEST(PeerQuietCasesTest, LongRoundTripIsNoSilence) {
   }
 }
 
-// Counts the PINGs and ACKs of node 1.
-struct KeepaliveCounter : FakeFaults {
-  FrameFate OnFrame(const FrameWay& way, std::string* frame) override {
-    FrameHeader header;
-    absl::string_view body;
-    if (way.from != FakeAddress(1)) return {};
-    EXPECT_EQ(DecodeFrame(*frame, &header, &body), CloseReason::kNone);
-    if (header.type == FrameType::kPing || header.type == FrameType::kAck) ++count;
-    return {};
-  }
-
-  int count = 0;
-};
-
-// Returns the number of keepalives in 5 s of large entries on a long path.
-int KeepalivesBesideBursts(FastElection fast_election) {
-  KeepaliveCounter counter;
-  FakeCluster cluster;
-  std::array<FakeNode*, 2> nodes{};
-  for (const NodeId id : {1, 2}) {
-    cluster.network.SetDelay(FakeAddress(id), FakeAddress(3 - id), 60 * kMs);
-    Options options = FakeOptions(id);
-    options.fast_election = fast_election;
-    nodes[id - 1] = cluster.Add(options);
-  }
-  EXPECT_TRUE(cluster.Connect(nodes[0], nodes[1]));
-  cluster.RunFor(1000);
-  cluster.network.set_faults(&counter);
-  for (int index = 1; index <= 1000; ++index) {
-    EXPECT_EQ(nodes[0]->Send(2, 0, TestAppend(index, std::string(4096, 'x')).view()),
-              SendResult::kAccepted);
-    cluster.RunFor(5);
-  }
-  for (const FakeNode* node : nodes) EXPECT_TRUE(node->raft.downs.empty());
-  return counter.count;
-}
-
-TEST(PeerQuietCasesTest, BurstsReplaceMostKeepalivesWhileTcpStarts) {
-  EXPECT_NEAR(KeepalivesBesideBursts(FastElection::kOff), 5, 1);
-  EXPECT_GE(KeepalivesBesideBursts(FastElection::kOn), 49);
-}
-
 }  // namespace
 }  // namespace hawser

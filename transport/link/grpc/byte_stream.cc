@@ -93,7 +93,6 @@ PathProperties ByteStream::path() const {
   path.shortest_round_trip_us = info.tcpi_min_rtt;
   path.round_trip_us = info.tcpi_rtt;
   path.congestion_window_bytes = uint64_t{info.tcpi_snd_cwnd} * info.tcpi_snd_mss;
-  path.is_starting = info.tcpi_snd_ssthresh >= INT32_MAX;
   if (info.tcpi_delivery_rate > 0) {
     path.queued_us +=
         static_cast<int64_t>(uint64_t{info.tcpi_notsent_bytes} * 1000000 / info.tcpi_delivery_rate);

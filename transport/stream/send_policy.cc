@@ -1,0 +1,150 @@
+#include "transport/stream/send_policy.h"
+
+#include <algorithm>
+#include <cmath>
+#include <utility>
+
+namespace hawser {
+namespace {
+
+constexpr size_t kWindowBytesMin = 24 * 1024;
+constexpr size_t kFrameBytesMin = 8 * 1024;
+constexpr size_t kUnsentBytesMax = 2 * 1024 * 1024;
+constexpr int64_t kFrameNs = kMs / 4;
+// Any event loop can be this late.
+constexpr int64_t kSpareNs = 4 * kMs;
+// The rate varies too much in a shorter time, or in fewer batches of acknowledgements.
+constexpr int64_t kMeasurementNs = 25 * kMs;
+constexpr int64_t kMeasuredPauses = 6;
+// A longer queue in the network endangers heartbeats.
+constexpr int64_t kNetworkQueueNsMax = 200 * kMs;
+// How long a rate and a late turn count.
+constexpr int64_t kRecentNs = 500 * kMs;
+// The window would have drained a queue of its own making in this time and these round trips.
+constexpr int64_t kExpiryNs = 5000 * kMs;
+constexpr int kExpiryRoundTrips = 32;
+
+// Returns the change from `before` to `after`, relative to the smaller one.
+double Change(double before, double after) { return (after - before) / std::min(before, after); }
+
+}  // namespace
+
+SendPolicy::Mode SendPolicy::mode() const {
+  if (probe_.commit_waits && tcp_.round_trip_ns != 0 &&
+      tcp_.round_trip_ns <= shortest_ns() + kNetworkQueueNsMax) {
+    return Mode::kFollowsTcp;
+  }
+  return has_seen_queue_ ? Mode::kShortQueue : Mode::kStarting;
+}
+
+const char* SendPolicy::ModeName() const {
+  constexpr const char* kNames[] = {"starting", "follows_tcp", "short_queue"};
+  return kNames[static_cast<int>(mode())];
+}
+
+void SendPolicy::OnTurn(int64_t gap_ns, int64_t now_ns) {
+  if (gap_ns < gap_ns_ && now_ns < gap_expires_ns_) return;
+  gap_ns_ = gap_ns;
+  gap_expires_ns_ = now_ns + kRecentNs;
+}
+
+void SendPolicy::OnPath(const Tcp& tcp, int64_t now_ns) {
+  tcp_ = tcp;
+  if (tcp.window_bytes != 0 && tcp.round_trip_ns != 0) {
+    const auto sent_in = [&tcp](int64_t ns) {
+      return std::clamp<size_t>(tcp.window_bytes * (kSpareNs + ns) / tcp.round_trip_ns,
+                                kFrameBytesMin, kUnsentBytesMax);
+    };
+    // The unsent bytes must outlast TCP's bursts and the next turn. A socket that ran dry would
+    // lower TCP's window, and with it these limits.
+    const int64_t burst_ns = tcp.round_trip_ns / 4;
+    limits_.unsent_bytes = sent_in(std::max(burst_ns, gap_ns_));
+    limits_.write_bytes = std::min(2 * sent_in(burst_ns), SendLimits().write_bytes);
+  }
+  limits_.frame_bytes = limits_.write_bytes / 2;
+  // The peer acknowledges only whole frames, so no window keeps a queue shorter than a frame.
+  if (previous_.ns != 0 && now_ns < probe_.acked_ns + kRecentNs) {
+    limits_.frame_bytes = std::clamp(static_cast<size_t>(previous_.rate() * kFrameNs),
+                                     kFrameBytesMin, limits_.frame_bytes);
+  }
+}
+
+void SendPolicy::OnPong(int64_t round_trip_ns, int64_t now_ns) {
+  shortest_ns_ = std::min(shortest_ns_, round_trip_ns);
+  CheckShortest(round_trip_ns, shortest_ns_, now_ns);
+}
+
+void SendPolicy::CheckShortest(int64_t round_trip_ns, int64_t path_ns, int64_t now_ns) {
+  if (round_trip_ns > path_ns * 4 / 3) {
+    streak_.shortest_ns = std::min(streak_.shortest_ns, round_trip_ns);
+    if (++streak_.round_trips < kExpiryRoundTrips || now_ns < streak_.since_ns + kExpiryNs) return;
+    shortest_ns_ = streak_.shortest_ns;
+  }
+  streak_ = {now_ns};
+}
+
+void SendPolicy::OnBacklog(uint32_t sequence, uint64_t acked_bytes, bool commit_waits,
+                           int64_t now_ns) {
+  // Only the last one of the frames that leave together shows the effect of a larger window.
+  if (measures() && now_ns != probe_.sent_ns) return;
+  probe_ = {sequence, commit_waits, acked_bytes, now_ns, now_ns};
+}
+
+void SendPolicy::OnAck(uint32_t sequence, uint64_t acked_bytes, int64_t now_ns) {
+  if (const int64_t ns = now_ns - std::exchange(probe_.acked_ns, now_ns); ns > 0) {
+    probe_.shortest_pause_ns = probe_.pause_ns == 0 ? ns : std::min(probe_.shortest_pause_ns, ns);
+    probe_.pause_ns = std::max(probe_.pause_ns, ns);
+  }
+  const uint64_t bytes = acked_bytes - probe_.acked_bytes;
+  const int64_t elapsed_ns = now_ns - probe_.sent_ns;
+  // The path must stay busy while no acknowledgement arrives, and after the window has shrunk.
+  // The frame also waits for its own acknowledgement, which takes at least the shortest pause.
+  const int64_t path_ns =
+      std::max(shortest_ns(), mode() == Mode::kFollowsTcp ? tcp_.delivery_ns : 0);
+  const int64_t queued_ns =
+      elapsed_ns - probe_.pause_ns - probe_.shortest_pause_ns - path_ns * 4 / 3 - accepted_ns_;
+  // TCP's slow start doubles what it sends in each round trip.
+  if (!has_seen_queue_ && queued_ns <= 0) {
+    limits_.window_bytes = std::max<size_t>(limits_.window_bytes, 3 * bytes);
+  }
+  if (static_cast<int32_t>(sequence - probe_.sequence) < 0) return;
+  probe_.sent_ns = 0;
+  shortest_ns_ = std::min(shortest_ns_, elapsed_ns);
+  CheckShortest(elapsed_ns - 2 * probe_.shortest_pause_ns - accepted_ns_, path_ns, now_ns);
+  ++current_.round_trips;
+  current_.bytes += static_cast<double>(bytes);
+  current_.ns += elapsed_ns;
+  current_.queued_ns += queued_ns;
+  if (current_.ns < std::max(kMeasurementNs, kMeasuredPauses * probe_.pause_ns)) return;
+  AdjustWindow();
+  previous_ = std::exchange(current_, {});
+}
+
+bool SendPolicy::RateFollows() const {
+  if (previous_.ns == 0) return false;
+  const double cause = Change(previous_.in_flight(), current_.in_flight());
+  if (std::abs(cause) < 0.2) return false;
+  const double effect = Change(previous_.rate(), current_.rate()) / cause;
+  // A much larger change of the rate has another cause.
+  return effect > 0.4 && effect < 2;
+}
+
+void SendPolicy::AdjustWindow() {
+  size_t& window = limits_.window_bytes;
+  const bool is_queued = current_.queued_ns > 0;
+  // TCP can send more at any time, and must not catch up with the window.
+  const bool may_grow = static_cast<size_t>(current_.in_flight()) > window / 3;
+  if (has_seen_queue_ && RateFollows()) {
+    if (may_grow) window *= 2;
+  } else if (!is_queued) {
+    if (may_grow) window += window / 4;
+  } else if (window == kWindowBytesMin) {
+    // Only a change of the window shows whether the rate follows it.
+    if (may_grow) window += window / 2;
+  } else {
+    window = std::max(kWindowBytesMin, window - window / 4);
+  }
+  has_seen_queue_ = has_seen_queue_ || is_queued;
+}
+
+}  // namespace hawser
