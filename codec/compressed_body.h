@@ -1,7 +1,7 @@
 #ifndef HAWSER_CODEC_COMPRESSED_BODY_H_
 #define HAWSER_CODEC_COMPRESSED_BODY_H_
 
-// The format of frames with compressed payloads ("Compression" in docs/wire_format.md).
+// The format of frames with compressed payloads ("Compression" in docs/reference/wire_format.md).
 
 #include <array>
 #include <cstddef>

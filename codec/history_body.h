@@ -2,7 +2,7 @@
 #define HAWSER_CODEC_HISTORY_BODY_H_
 
 // The format of frames that are compressed against earlier frames ("History" in
-// docs/wire_format.md).
+// docs/reference/wire_format.md).
 
 #include <cstddef>
 #include <cstdint>

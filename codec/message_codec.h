@@ -1,7 +1,8 @@
 #ifndef HAWSER_CODEC_MESSAGE_CODEC_H_
 #define HAWSER_CODEC_MESSAGE_CODEC_H_
 
-// MessageEncoder and MessageDecoder: convert messages to bytes and back (docs/codec_format.md).
+// MessageEncoder and MessageDecoder: convert messages to bytes and back
+// (docs/reference/codec_format.md).
 //
 // An encoded message marks its own end, so a frame can hold several messages without their lengths.
 // Encoder and decoder update the same state with every message. The decoder must therefore receive

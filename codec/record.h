@@ -1,7 +1,8 @@
 #ifndef HAWSER_CODEC_RECORD_H_
 #define HAWSER_CODEC_RECORD_H_
 
-// The header of a record, which can describe any message (docs/codec_format.md, "RECORD").
+// The header of a record, which can describe any message (docs/reference/codec_format.md,
+// "RECORD").
 
 #include <cstddef>
 #include <cstdint>

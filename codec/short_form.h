@@ -1,7 +1,8 @@
 #ifndef HAWSER_CODEC_SHORT_FORM_H_
 #define HAWSER_CODEC_SHORT_FORM_H_
 
-// Finds the short form of a message, if there is one (docs/codec_format.md, "Short forms").
+// Finds the short form of a message, if there is one (docs/reference/codec_format.md, "Short
+// forms").
 
 #include <array>
 #include <cstddef>

@@ -9,7 +9,7 @@
 
 namespace hawser {
 
-// Finds slots whose groups have become silent (docs/codec_format.md, "Groups").
+// Finds slots whose groups have become silent (docs/reference/codec_format.md, "Groups").
 //
 // The codec has no clock and is not notified when a group ends, so time is the number of messages
 // in the lane. A long silence alone proves nothing, because the lane may have more groups than

@@ -14,9 +14,9 @@
 
 namespace hawser {
 
-// The state of one group (docs/codec_format.md). `index` and `commit` change with every message and
-// are not adjacent, because a compiler may load two adjacent fields at once. Such a load has to
-// wait if one of them has just been stored.
+// The state of one group (docs/reference/codec_format.md). `index` and `commit` change with every
+// message and are not adjacent, because a compiler may load two adjacent fields at once. Such a
+// load has to wait if one of them has just been stored.
 struct SlotState {
   uint64_t group = 0;
   uint64_t term = 0;

@@ -1,7 +1,7 @@
 #ifndef HAWSER_CODEC_TAG_H_
 #define HAWSER_CODEC_TAG_H_
 
-// The tag (first byte) of a message, and the slot number (docs/codec_format.md, "Tag").
+// The tag (first byte) of a message, and the slot number (docs/reference/codec_format.md, "Tag").
 
 #include <cstddef>
 #include <cstdint>

@@ -8,7 +8,7 @@
 namespace hawser {
 
 // Why a stream or a link has ended. The numbers are sent on the wire (GOAWAY) and must not change.
-// "Closing" in docs/wire_format.md describes how the peer reacts to each reason.
+// "Closing" in docs/reference/wire_format.md describes how the peer reacts to each reason.
 enum class CloseReason : uint8_t {
   kNone = 0,
   kLocalStop = 1,               // This node has stopped.
@@ -52,7 +52,7 @@ inline constexpr int kCloseReasonCount = 33;
 // Returns true if the other node has refused this one, and will do so until something is changed.
 bool IsRefusal(CloseReason reason);
 // Returns true if the next attempt to connect should be made after the longest delay. See "slowly"
-// in "Closing" in docs/wire_format.md.
+// in "Closing" in docs/reference/wire_format.md.
 bool IsSlow(CloseReason reason);
 
 // Returns true if a node has closed the connection on purpose, and nothing has failed.

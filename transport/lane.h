@@ -12,8 +12,8 @@ namespace hawser {
 
 // Determines the priority of a message. Urgent messages are sent first, then appends, then bulk
 // messages. The messages of a group keep their order within a lane, but a message can overtake
-// those of lower lanes. docs/wire_format.md explains for each pair of types why Raft tolerates
-// this. The numbers are sent on the wire and must not change.
+// those of lower lanes. docs/reference/wire_format.md explains for each pair of types why Raft
+// tolerates this. The numbers are sent on the wire and must not change.
 enum class Lane : uint8_t { kUrgent = 0, kAppend = 1, kBulk = 2 };
 
 inline constexpr int kLaneCount = 3;

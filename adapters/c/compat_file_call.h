@@ -3,7 +3,7 @@
 
 // The format of a call whose content goes through a file. Version 0.1 has no other way, and neither
 // has a program without content_endpoints. See "Calls with content of the C interface" in
-// docs/wire_format.md.
+// docs/reference/wire_format.md.
 
 #include <cstddef>
 #include <cstdint>

@@ -2,7 +2,7 @@
 #define HAWSER_ADAPTERS_C_CONTENT_PROTOCOL_H_
 
 // What the two ends of a call with content of the C interface agree on. See "Calls with content of
-// the C interface" in docs/wire_format.md.
+// the C interface" in docs/reference/wire_format.md.
 
 #include <cstddef>
 #include <string>

@@ -54,9 +54,9 @@ import (
 
 // Options are the options of a node. New checks them.
 //
-// Each option of docs/options.md has a field or a method, except for those of the section Tuning,
-// which More sets. A method returns a copy. Durations are rounded up to the unit of their option.
-// New refuses a value that contains a NUL or a line break.
+// Each option of docs/reference/options.md has a field or a method, except for those of the section
+// Tuning, which More sets. A method returns a copy. Durations are rounded up to the unit of their
+// option. New refuses a value that contains a NUL or a line break.
 type Options struct {
 	NodeID  uint64 // Unique in the cluster, and not 0. IDOf makes an id from a name.
 	Cluster string // Nodes of other clusters are refused.

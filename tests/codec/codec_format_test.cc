@@ -1,4 +1,4 @@
-// Checks encoder and decoder against the examples in docs/codec_format.md.
+// Checks encoder and decoder against the examples in docs/reference/codec_format.md.
 //
 // If the environment variable PRINT_PAGE is set, the test prints the page with the actual output of
 // the encoder.
@@ -23,7 +23,7 @@
 namespace hawser {
 namespace {
 
-constexpr char kPage[] = "docs/codec_format.md";
+constexpr char kPage[] = "docs/reference/codec_format.md";
 constexpr char kMessage[] = "    message ";
 constexpr char kBytes[] = "    bytes";
 

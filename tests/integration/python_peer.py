@@ -1,9 +1,9 @@
-"""A minimal implementation of docs/wire_format.md in Python.
+"""A minimal implementation of docs/reference/wire_format.md in Python.
 
 The script connects to a node, or with --serve waits for a connection from it. It receives APPENDS
 appends, responds to each with a MsgAppResp, and closes the stream. It offers no features, so all
-messages are encoded as raftpb bytes (form WHOLE of docs/codec_format.md). With --tls, it reads the
-PEM files PREFIX.crt, PREFIX.key and PREFIX.ca.
+messages are encoded as raftpb bytes (form WHOLE of docs/reference/codec_format.md). With --tls, it
+reads the PEM files PREFIX.crt, PREFIX.key and PREFIX.ca.
 
     python_peer.py ADDRESS OWN_NODE NODE CLUSTER APPENDS [--serve] [--tls PREFIX]
 """

@@ -1,7 +1,7 @@
 #ifndef HAWSER_TESTS_SIM_ELECTION_SIMULATION_H_
 #define HAWSER_TESTS_SIM_ELECTION_SIMULATION_H_
 
-// Simulates the elections of a cluster with Options::fast_election (docs/simulation.md).
+// Simulates the elections of a cluster with Options::fast_election (docs/internals/simulation.md).
 
 #include <cstdint>
 

@@ -1,7 +1,7 @@
 #ifndef HAWSER_TESTS_SIM_WIRE_WATCH_H_
 #define HAWSER_TESTS_SIM_WIRE_WATCH_H_
 
-// Checks that all frames comply with docs/wire_format.md.
+// Checks that all frames comply with docs/reference/wire_format.md.
 
 #include <cstdint>
 #include <string>

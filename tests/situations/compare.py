@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""Compares a Raft over Hawser with the same Raft over its own transport. See docs/situations.md."""
+"""Compares a Raft over Hawser with the same Raft over its own transport.
+
+See docs/internals/situations.md.
+"""
 
 import argparse
 import fnmatch

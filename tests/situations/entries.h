@@ -1,7 +1,8 @@
 #ifndef HAWSER_TESTS_SITUATIONS_ENTRIES_H_
 #define HAWSER_TESTS_SITUATIONS_ENTRIES_H_
 
-// The formats of entries and snapshots, for the member programs in C++. See docs/situations.md.
+// The formats of entries and snapshots, for the member programs in C++. See
+// docs/internals/situations.md.
 
 #include <algorithm>
 #include <cstdint>

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures and checks the elections of one Raft. See docs/situations.md."""
+"""Measures and checks the elections of one Raft. See docs/internals/situations.md."""
 
 import argparse
 import io

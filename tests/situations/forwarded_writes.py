@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""Checks that etcd applies each write once if all members take writes. See docs/situations.md."""
+"""Checks that etcd applies each write once if all members take writes.
+
+See docs/internals/situations.md.
+"""
 
 import argparse
 import itertools

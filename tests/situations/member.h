@@ -2,7 +2,7 @@
 #define HAWSER_TESTS_SITUATIONS_MEMBER_H_
 
 // What the member programs in C++ share: the command line and the control protocol. See
-// docs/situations.md.
+// docs/internals/situations.md.
 
 #include <fcntl.h>
 #include <pthread.h>

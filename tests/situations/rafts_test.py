@@ -1,4 +1,7 @@
-"""Runs the short forms of docs/situations.md and docs/soak.md. The argument is a class below."""
+"""Runs the short forms of docs/internals/situations.md and docs/internals/soak.md.
+
+The argument is a class below.
+"""
 
 import json
 import os

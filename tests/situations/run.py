@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""Runs a cluster of one Raft through faults and changes of members. See docs/situations.md."""
+"""Runs a cluster of one Raft through faults and changes of members.
+
+See docs/internals/situations.md.
+"""
 
 import argparse
 import fnmatch

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs clusters of each Raft through random commands and faults, and compares every byte.
 
-See docs/soak.md.
+See docs/internals/soak.md.
 """
 
 import argparse

@@ -76,7 +76,7 @@ class ReferencesTest(unittest.TestCase):
         self.assertEqual(set(in_rust), {*in_go, "listen_address", "endpoints", "content_endpoints"})
 
     def test_each_checked_option_has_limits(self) -> None:
-        rows = [line.split(" | ") for line in read("docs/options.md").splitlines()]
+        rows = [line.split(" | ") for line in read("docs/reference/options.md").splitlines()]
         limited = {row[0].split("`")[1] for row in rows
                    if len(row) == 4 and row[0].startswith("| `") and row[2]}
         checks = read("transport/options.cc") + read("admin/admin_options.cc")
@@ -88,11 +88,11 @@ class ReferencesTest(unittest.TestCase):
 
     def test_new_option_gets_a_row(self) -> None:
         page = page_after_change(
-            "docs/options.md", "transport/options.h", "struct Options {\n",
+            "docs/reference/options.md", "transport/options.h", "struct Options {\n",
             "struct Options {\n  // Limits other_size\n  // (docs/rdma.md).\n"
             "  uint32_t new_bytes = 3 * 1024;\n")
         self.assertIn("| `new_bytes`<br>only in C++ | 3 KiB |  | Limits `other_size` "
-                      "([rdma.md](rdma.md)). |\n", page)
+                      "([rdma.md](../rdma.md)). |\n", page)
 
     def test_printed_tables_reach_results_and_readme(self) -> None:
         page = page_with(
@@ -181,8 +181,8 @@ class ReferencesTest(unittest.TestCase):
 
     def test_unreadable_option_is_an_error(self) -> None:
         with self.assertRaisesRegex(ValueError, "no option"):
-            page_after_change("docs/options.md", "transport/options.h", "struct Options {\n",
-                              "struct Options {\n  int first, second;\n")
+            page_after_change("docs/reference/options.md", "transport/options.h",
+                              "struct Options {\n", "struct Options {\n  int first, second;\n")
 
     def test_unreadable_metric_is_an_error(self) -> None:
         with self.assertRaisesRegex(ValueError, "hawser_new"):

@@ -114,6 +114,10 @@ class DocumentationTest(unittest.TestCase):
             self.assertTrue(os.path.isfile(os.path.join(self.root, path)), path)
         self.assertFalse(os.path.exists(os.path.join(self.root, "examples/BUILD.bazel")))
 
+    def test_reference_is_installed_without_the_internals(self):
+        self.assertTrue(os.path.isfile(os.path.join(self.root, "reference/options.md")))
+        self.assertFalse(os.path.exists(os.path.join(self.root, "internals")))
+
     def test_links_lead_to_installed_files(self):
         links = 0
         for name in glob.glob(f"{self.root}/**/*.md", recursive=True):

@@ -7,8 +7,8 @@
 namespace hawser {
 namespace {
 
-// A copy of the table in docs/wire_format.md. The switch has no default, so that a new type does
-// not compile until it has a lane here.
+// A copy of the table in docs/reference/wire_format.md. The switch has no default, so that a new
+// type does not compile until it has a lane here.
 constexpr Lane ExpectedLane(MessageType type) {
   switch (type) {
     case MessageType::kHeartbeat:

@@ -1,4 +1,4 @@
-"""Makes the tables of docs/metrics.md from admin/pages/metrics.cc."""
+"""Makes the tables of docs/reference/metrics.md from admin/pages/metrics.cc."""
 
 import re
 from typing import Callable, NamedTuple

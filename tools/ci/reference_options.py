@@ -1,6 +1,7 @@
-"""Makes the tables of docs/options.md from the structs of options and the code that checks them."""
+"""Makes the tables of docs/reference/options.md from the structs of options and their checks."""
 
 import math
+import os
 import re
 from dataclasses import dataclass
 from typing import Callable
@@ -20,7 +21,7 @@ _BINARY_UNITS = (("PiB", 50), ("TiB", 40), ("GiB", 30), ("MiB", 20), ("KiB", 10)
 _ONLY_IN_C = {
     "endpoints": ("empty", "The names under which other nodes can call this node. Go sets them "
                   "from `Handler.Endpoints`."),
-    "content_endpoints": ("empty", "The names for [calls with a body](c_api.md#streamed-bodies)"
+    "content_endpoints": ("empty", "The names for [calls with a body](../c_api.md#streamed-bodies)"
                           ". A name cannot be in both lists. Go sets them from "
                           "`Handler.ContentEndpoints`."),
     "log_records": ("`false`", "Log lines are records of the kind `HAWSER_LOG` instead of text on "
@@ -28,8 +29,8 @@ _ONLY_IN_C = {
     "snapshot_directory": ("empty", "The directory for received snapshots. If empty, they are "
                            "refused. In Go and Rust, the default is the directory for temporary "
                            "files."),
-    "admin_address": ("none", "Starts an [admin server](c_api.md#operators) with this address for "
-                      "`hawserctl`."),
+    "admin_address": ("none", "Starts an [admin server](../c_api.md#operators) with this address "
+                      "for `hawserctl`."),
     "admin_http_address": ("none", "Starts an admin server with this address for the status page "
                            "and the metrics."),
 }
@@ -110,7 +111,7 @@ def _markdown(comment: str) -> str:
     def code(word: re.Match[str]) -> str:
         is_code = re.search(r"\w_|::|://|^k[A-Z]", word[0])
         if word[0].startswith("docs/"):
-            return f"[{word[0][5:]}]({word[0][5:]})"
+            return f"[{os.path.basename(word[0])}]({os.path.relpath(word[0], 'docs/reference')})"
         return f"`{word[0]}`" if is_code else word[0]
     words = r"docs/[\w/]+\.md|\w+://[\w<>/]+|\w+(?:::\w+)*(?:\(\))?"
     return re.sub(words, code, comment).replace("|", r"\|").replace("*", r"\*")

@@ -3,9 +3,9 @@
 
     tools/ci/references.py
 
-These are the options in docs/options.md, the metrics in docs/metrics.md, and the tables of the
-stored results in bench/results. Each table stands between the comments <!-- NAME: begin --> and
-<!-- NAME: end -->. The source files are the typed options of Go and Rust.
+These are the options in docs/reference/options.md, the metrics in docs/reference/metrics.md, and
+the tables of the stored results in bench/results. Each table stands between the comments <!-- NAME:
+begin --> and <!-- NAME: end -->. The source files are the typed options of Go and Rust.
 tests/tidy/references_test.py fails if one of them is outdated.
 """
 
@@ -47,8 +47,8 @@ SECTIONS: dict[str, dict[str, Callable[[Read], str]]] = {
                   "codec": reference_headlines.codec,
                   "elections": reference_headlines.elections,
                   "cost": reference_headlines.cost},
-    "docs/metrics.md": {"metrics": reference_metrics.tables},
-    "docs/options.md": {"options": reference_options.transport_tables,
+    "docs/reference/metrics.md": {"metrics": reference_metrics.tables},
+    "docs/reference/options.md": {"options": reference_options.transport_tables,
                         "c": reference_options.c_table,
                         "tuning": reference_options.tuning_tables,
                         "admin": reference_options.admin_tables},

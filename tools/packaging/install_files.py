@@ -25,7 +25,7 @@ SOURCES = os.path.dirname(os.path.dirname(HERE))
 # Files of the source tree, and their directories below share/doc/hawser.
 DOCUMENTS = {
     "README.md": "", "LICENSE": "", "CHANGELOG.md": "", "docs/*.md": "", "docs/*.svg": "",
-    "docs/operating/*": "operating", "examples/*": "examples",
+    "docs/operating/*": "operating", "docs/reference/*": "reference", "examples/*": "examples",
 }
 
 

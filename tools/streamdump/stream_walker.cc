@@ -9,7 +9,7 @@ namespace {
 
 constexpr size_t kMessageBytesMax = size_t{512} << 20;
 
-// Returns the largest limits that docs/wire_format.md allows.
+// Returns the largest limits that docs/reference/wire_format.md allows.
 CodecLimits WalkerLimits() {
   CodecLimits limits;
   limits.message_bytes_max = kMessageBytesMax;

@@ -21,9 +21,10 @@
 
 namespace hawser {
 
-// Reads the frames as their receiver does. Checks the rules of docs/wire_format.md that concern one
-// direction only: HELLO first, sequence numbers, epochs, fragments, messages and checksums. Does
-// not check acknowledgements and credit, and also decodes epochs that the receiver discarded.
+// Reads the frames as their receiver does. Checks the rules of docs/reference/wire_format.md that
+// concern one direction only: HELLO first, sequence numbers, epochs, fragments, messages and
+// checksums. Does not check acknowledgements and credit, and also decodes epochs that the receiver
+// discarded.
 //
 // Create one StreamWalker for each recording, and do not use it after an error.
 class StreamWalker {

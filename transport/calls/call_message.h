@@ -2,7 +2,8 @@
 #define HAWSER_TRANSPORT_CALLS_CALL_MESSAGE_H_
 
 // The calls of a node, and the messages that carry their requests and responses. See "Calls" in
-// docs/wire_format.md. ServedCalls contains the calls of one peer that have no response yet.
+// docs/reference/wire_format.md. ServedCalls contains the calls of one peer that have no response
+// yet.
 
 #include <cstdint>
 

@@ -23,7 +23,8 @@ constexpr int64_t kCandidateGroupsNsMax = 10000 * kMs;
 constexpr int64_t kVoterRoundTripNsMax = 150 * kMs;
 
 // Returns the number by which voters with equal logs are ordered. Spreads the leaders of many
-// groups over the nodes. Must be the same in all versions ("Elections" in docs/wire_format.md).
+// groups over the nodes. Must be the same in all versions ("Elections" in
+// docs/reference/wire_format.md).
 uint64_t TieBreaker(GroupId group, NodeId node) {
   if (group == 0) return node;
   constexpr uint64_t kOdd = 0x9e3779b97f4a7c15u;

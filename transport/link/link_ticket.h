@@ -2,7 +2,7 @@
 #define HAWSER_TRANSPORT_LINK_LINK_TICKET_H_
 
 // Tickets, with which a node that has an authenticated link can open an RDMA link. See "RDMA
-// bootstrap" in docs/wire_format.md.
+// bootstrap" in docs/reference/wire_format.md.
 
 #include <array>
 #include <cstddef>

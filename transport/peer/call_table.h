@@ -1,7 +1,8 @@
 #ifndef HAWSER_TRANSPORT_PEER_CALL_TABLE_H_
 #define HAWSER_TRANSPORT_PEER_CALL_TABLE_H_
 
-// CallTable tracks the calls between this node and one peer. See "Calls" in docs/wire_format.md.
+// CallTable tracks the calls between this node and one peer. See "Calls" in
+// docs/reference/wire_format.md.
 
 #include <array>
 #include <cstdint>

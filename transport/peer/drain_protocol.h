@@ -1,7 +1,7 @@
 #ifndef HAWSER_TRANSPORT_PEER_DRAIN_PROTOCOL_H_
 #define HAWSER_TRANSPORT_PEER_DRAIN_PROTOCOL_H_
 
-// DrainProtocol ends a stream without losses. See "Draining" in docs/wire_format.md.
+// DrainProtocol ends a stream without losses. See "Draining" in docs/reference/wire_format.md.
 
 #include <cstdint>
 

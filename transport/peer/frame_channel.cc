@@ -26,7 +26,7 @@ uint32_t WindowBytes(LinkKind kind, const Options& options) {
 }
 
 // Returns how many credit units must be left after a control frame. See "Sequence, ack, credit" in
-// docs/wire_format.md.
+// docs/reference/wire_format.md.
 uint32_t CreditLeftBy(FrameType type) {
   if (type == FrameType::kAck) return kCreditLeftByAck;
   if (type == FrameType::kPing) return kCreditLeftByPing;

@@ -10,7 +10,7 @@ namespace hawser {
 namespace {
 
 // Grants of credit travel on PINGs if nothing else is sent. See "No deadlock" in
-// docs/wire_format.md.
+// docs/reference/wire_format.md.
 constexpr int64_t kPingIntervalNs = Turn::kBeatNs;
 constexpr int64_t kPingLateNs = 100 * kMs;
 constexpr int kSkippedPingsMax = 9;

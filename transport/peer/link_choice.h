@@ -26,9 +26,8 @@ namespace hawser {
 // used, and remembers the result.
 //
 // An RDMA link needs the addresses of both nodes and a ticket, which are exchanged on the gRPC link
-// ("RDMA bootstrap" in docs/wire_format.md). The node with the lower id requests a ticket and makes
-// the connection.
-// Each Peer has one instance. Loop thread only.
+// ("RDMA bootstrap" in docs/reference/wire_format.md). The node with the lower id requests a ticket
+// and makes the connection. Each Peer has one instance. Loop thread only.
 class LinkChoice {
  public:
   // `counters` counts the frames that arrive from the peer.
@@ -64,7 +63,7 @@ class LinkChoice {
   }
 
   // Returns the link to use, or nullptr. An RDMA link is not used before the first PONG, which
-  // shows that large frames arrive ("Probes" in docs/wire_format.md).
+  // shows that large frames arrive ("Probes" in docs/reference/wire_format.md).
   Session* link() const;
   const LinkSelection& selection() const { return selection_; }
   LinkKind pinned() const { return pinned_; }

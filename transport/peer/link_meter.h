@@ -15,7 +15,7 @@
 namespace hawser {
 
 // Measures the shortest round trip and the bandwidth of each link with PINGs, some of which follow
-// a burst of probes ("Probes" in docs/wire_format.md).
+// a burst of probes ("Probes" in docs/reference/wire_format.md).
 //
 // At most 640 KiB are sent on each link, and at most 128 KiB at the same time. Bursts grow only
 // while they take less than 2 ms, so that messages never wait long. Each Peer has one instance.

@@ -2,7 +2,7 @@
 #define HAWSER_TRANSPORT_PEER_RESUMPTION_H_
 
 // Resumption is the receiving side of a link that moves to another connection. See "Resuming a
-// link" in docs/wire_format.md.
+// link" in docs/reference/wire_format.md.
 
 #include <cstdint>
 #include <memory>

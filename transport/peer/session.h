@@ -23,7 +23,7 @@
 
 namespace hawser {
 
-// The progress of a session. See "Opening a link" in docs/wire_format.md.
+// The progress of a session. See "Opening a link" in docs/reference/wire_format.md.
 enum class SessionState : uint8_t {
   kDialing,   // The connection is being made.
   kHello,     // The peer's HELLO has not arrived.

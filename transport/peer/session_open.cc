@@ -1,4 +1,4 @@
-// The methods of Session that open a link. See "Opening a link" in docs/wire_format.md.
+// The methods of Session that open a link. See "Opening a link" in docs/reference/wire_format.md.
 
 #include "absl/strings/str_cat.h"
 #include "transport/peer/peer.h"

@@ -1,5 +1,5 @@
 // The methods of Session that move a link to another connection. See "Resuming a link" in
-// docs/wire_format.md.
+// docs/reference/wire_format.md.
 
 #include <utility>
 

@@ -2,7 +2,7 @@
 #define HAWSER_TRANSPORT_PEER_STREAM_EPOCHS_H_
 
 // StreamEpochs starts, switches and ends the epochs of a stream. See "Epochs" in
-// docs/wire_format.md.
+// docs/reference/wire_format.md.
 
 #include <array>
 #include <cstdint>

@@ -112,8 +112,9 @@ class ReceiveSequence {
 };
 
 // How many units of credit must be left after a frame was sent, by its type. The last units are
-// reserved for frames that let the peer continue (see "No deadlock" in docs/wire_format.md), and
-// for signs of life while this node cannot grant credit or handle grants (see Keepalive).
+// reserved for frames that let the peer continue (see "No deadlock" in
+// docs/reference/wire_format.md), and for signs of life while this node cannot grant credit or
+// handle grants (see Keepalive).
 inline constexpr uint32_t kCreditLeftByAppendAndBulk = 16;
 inline constexpr uint32_t kCreditLeftByUrgentAndControl = 12;
 inline constexpr uint32_t kCreditLeftByAck = 2;

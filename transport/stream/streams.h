@@ -28,7 +28,7 @@ namespace hawser {
 
 class Session;
 
-// The state of the sending direction. See "Epochs" in docs/wire_format.md.
+// The state of the sending direction. See "Epochs" in docs/reference/wire_format.md.
 enum class SendState : uint8_t {
   kClosed,     // No epoch is open. The next one starts after a FENCE of the peer.
   kOpen,       // One epoch is open, on one link.
@@ -222,7 +222,7 @@ class SendStream {
   std::array<Fragments, kLaneCount> fragments_;  // By lane.
 };
 
-// The state of the receiving direction. See "Epochs" in docs/wire_format.md.
+// The state of the receiving direction. See "Epochs" in docs/reference/wire_format.md.
 enum class ReceiveState : uint8_t {
   kFenced,   // Nothing is consumed until the peer responds to the newest FENCE with a START.
   kLive,     // The frames of one epoch are consumed.

@@ -2,7 +2,7 @@
 #define HAWSER_TRANSPORT_TRANSFERS_OUTGOING_TRANSFER_H_
 
 // OutgoingTransfer decides which calls a transfer of this node makes next. TransferName is the name
-// of such a call. See "Transfers" in docs/wire_format.md.
+// of such a call. See "Transfers" in docs/reference/wire_format.md.
 
 #include <algorithm>
 #include <cstdint>

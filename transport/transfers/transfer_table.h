@@ -111,7 +111,7 @@ class ServedTransfer {
 // Starts transfers, makes their calls, and ends them. Handles the calls of other nodes' transfers.
 //
 // A transfer consists of ordinary calls in the bulk lane. It therefore needs no frames and no
-// credit of its own. docs/wire_format.md describes the calls in "Transfers".
+// credit of its own. docs/reference/wire_format.md describes the calls in "Transfers".
 // At most one snapshot for each replica is received at a time. If the same snapshot is sent again,
 // the new transfer continues where the earlier one is. If another one is sent, the earlier transfer
 // ends. If kTransfersMax transfers to a node are running, further ones wait.

@@ -2,7 +2,7 @@
 #define HAWSER_TRANSPORT_WIRE_FRAME_H_
 
 // Encodes and decodes frames, the units that links transmit. See "Frame header" in
-// docs/wire_format.md.
+// docs/reference/wire_format.md.
 
 #include <cstddef>
 #include <cstdint>

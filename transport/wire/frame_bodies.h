@@ -3,7 +3,7 @@
 
 // Encodes, decodes and checks the bodies of frames: HELLO, which is the first frame in each
 // direction, GOAWAY, which is the last one, and CONTROL. See "Opening a link" in
-// docs/wire_format.md. transport/wire/wire.proto defines the formats.
+// docs/reference/wire_format.md. transport/wire/wire.proto defines the formats.
 
 #include <algorithm>
 #include <cstddef>
@@ -131,7 +131,8 @@ inline constexpr size_t kProbeFrameBytes = 4096;
 // receiver ignores it.
 std::string EncodeProbe(size_t trailer_bytes);
 
-// Encode the messages that create an RDMA link. See "RDMA bootstrap" in docs/wire_format.md.
+// Encode the messages that create an RDMA link. See "RDMA bootstrap" in
+// docs/reference/wire_format.md.
 std::string EncodeTicketRequest(const TicketRequest& request);
 std::string EncodeTicket(const Ticket& ticket);
 std::string EncodeTicketRefusal(const TicketRefusal& refusal);

@@ -1,1 +1,1 @@
-"""The random draws of compare.py. See docs/situations.md."""
+"""The random draws of compare.py. See docs/internals/situations.md."""

@@ -27,7 +27,7 @@ Fixed = dict[str, Any]
 
 @dataclass(frozen=True)
 class Draw:
-    """One scenario. docs/situations.md explains its figures."""
+    """One scenario. docs/internals/situations.md explains its figures."""
     seed: int
     full_load: int = 0
     round_trip_ms: float = 0

@@ -1,4 +1,4 @@
-"""Runs the process of one member, and speaks the control protocol of docs/situations.md."""
+"""Runs the process of one member, and speaks the control protocol of docs/internals/situations.md."""
 
 import ctypes
 import itertools

@@ -1,5 +1,5 @@
-// This is the member program for etcd. See docs/situations.md. Its import paths are those of
-// etcd 3.4, which adapters/etcd/overlay.py changes for other versions.
+// This is the member program for etcd. See docs/internals/situations.md. Its import paths are those
+// of etcd 3.4, which adapters/etcd/overlay.py changes for other versions.
 package main
 
 import (

@@ -1,7 +1,7 @@
 package main
 
 // This file has what the member programs in Go share: the command line and the control protocol.
-// It must compile with Go 1.19. See docs/situations.md.
+// It must compile with Go 1.19. See docs/internals/situations.md.
 
 import (
 	"bufio"

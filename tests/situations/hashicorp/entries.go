@@ -1,7 +1,7 @@
 package main
 
 // This file has the format of entries for the member programs in Go. It must compile with Go 1.19.
-// See docs/situations.md.
+// See docs/internals/situations.md.
 
 import (
 	"bytes"

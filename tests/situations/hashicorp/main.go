@@ -1,4 +1,4 @@
-// This is the member program for hashicorp/raft. See docs/situations.md.
+// This is the member program for hashicorp/raft. See docs/internals/situations.md.
 package main
 
 import (

@@ -1,4 +1,4 @@
-"""The contests that compare.py runs for each Raft. See docs/situations.md."""
+"""The contests that compare.py runs for each Raft. See docs/internals/situations.md."""
 
 from dataclasses import dataclass, fields, replace
 from pathlib import Path

@@ -1,4 +1,4 @@
-// The member program for NuRaft. See docs/situations.md.
+// The member program for NuRaft. See docs/internals/situations.md.
 
 #include "tests/situations/member.h"
 

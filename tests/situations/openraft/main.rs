@@ -1,4 +1,4 @@
-//! The member program for openraft. See docs/situations.md.
+//! The member program for openraft. See docs/internals/situations.md.
 
 // With the feature `alpha`, some results need no conversion.
 #![cfg_attr(feature = "alpha", allow(clippy::needless_question_mark))]

@@ -1,4 +1,4 @@
-//! The settings of openraft and Hawser, which depend on the variables in docs/situations.md.
+//! The settings of openraft and Hawser, which depend on the variables in docs/internals/situations.md.
 
 use crate::environment::hawser_options;
 use crate::store::Log;

@@ -1,5 +1,6 @@
 // This program checks with Porcupine whether the history of a register is linearizable. It exits
-// with 0 if it is, with 1 if it is not, and with 2 without a verdict. See docs/situations.md.
+// with 0 if it is, with 1 if it is not, and with 2 without a verdict. See
+// docs/internals/situations.md.
 package main
 
 import (

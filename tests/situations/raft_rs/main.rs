@@ -1,4 +1,4 @@
-//! The member program for raft-rs. See docs/situations.md.
+//! The member program for raft-rs. See docs/internals/situations.md.
 //!
 //! It is a node of examples/many_groups with one group. The files in `server` are links to those of the
 //! example, except for the state machine and the connection with clients.

@@ -1,1 +1,4 @@
-"""The soak: random commands, faults and options for a cluster of each Raft. See docs/soak.md."""
+"""The soak: random commands, faults and options for a cluster of each Raft.
+
+See docs/internals/soak.md.
+"""

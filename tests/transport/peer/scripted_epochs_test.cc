@@ -1,5 +1,5 @@
 // Tests the frames with which a node ends, starts and moves epochs. See "Epochs" in
-// docs/wire_format.md.
+// docs/reference/wire_format.md.
 
 #include <gtest/gtest.h>
 

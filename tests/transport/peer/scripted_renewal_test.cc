@@ -1,4 +1,4 @@
-// Tests how a node replaces a link without losses. See "Renewal" in docs/wire_format.md.
+// Tests how a node replaces a link without losses. See "Renewal" in docs/reference/wire_format.md.
 
 #include <gtest/gtest.h>
 

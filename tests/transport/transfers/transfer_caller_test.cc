@@ -1,4 +1,5 @@
-// Tests that the caller of a transfer makes the calls of "Transfers" in docs/wire_format.md.
+// Tests that the caller of a transfer makes the calls of "Transfers" in
+// docs/reference/wire_format.md.
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,5 @@
-// Tests that the receiver of a transfer responds as "Transfers" in docs/wire_format.md says.
+// Tests that the receiver of a transfer responds as "Transfers" in docs/reference/wire_format.md
+// says.
 
 #include <gtest/gtest.h>
 

@@ -13,7 +13,7 @@
 namespace hawser {
 namespace {
 
-constexpr char kPath[] = "docs/wire_format.md";
+constexpr char kPath[] = "docs/reference/wire_format.md";
 
 uint32_t Number(const WireExample& example, const std::string& field) {
   uint32_t value = 0;

@@ -1,7 +1,7 @@
 #ifndef HAWSER_TESTS_TRANSPORT_WIRE_WIRE_DOCUMENT_H_
 #define HAWSER_TESTS_TRANSPORT_WIRE_WIRE_DOCUMENT_H_
 
-// Parses the examples and tables of docs/wire_format.md.
+// Parses the examples and tables of docs/reference/wire_format.md.
 
 #include <map>
 #include <string>

@@ -1,4 +1,5 @@
-// Tests that the encoders and decoders agree with the examples and tables of docs/wire_format.md.
+// Tests that the encoders and decoders agree with the examples and tables of
+// docs/reference/wire_format.md.
 
 #include <cstdint>
 #include <map>

@@ -157,7 +157,7 @@ class GrpcLink final : public Link {
 
   Http2Source source_;
   std::vector<char*> open_;  // The memory of the frames that are being built.
-  // A HELLO has at most 4096 bytes (docs/wire_format.md).
+  // A HELLO has at most 4096 bytes (docs/reference/wire_format.md).
   FramesReader reader_{/*first_frame_bytes_max=*/4096};
 };
 

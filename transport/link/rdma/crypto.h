@@ -56,7 +56,8 @@ bool RandomBytes(absl::Span<uint8_t> bytes);
 //
 // The nonce of a frame depends on the number of frames before it. Links deliver frames in order and
 // exactly once, so both nodes count the same. After a fixed number of frames, both nodes derive the
-// next key from the current one. docs/wire_format.md, "RDMA bootstrap", describes keys and nonces.
+// next key from the current one. docs/reference/wire_format.md, "RDMA bootstrap", describes keys
+// and nonces.
 //
 // An encrypted link has two instances, one for each direction. An instance must only encrypt or
 // only decrypt. It allocates memory only when it derives a key. Not thread-safe.

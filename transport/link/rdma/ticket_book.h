@@ -47,8 +47,8 @@ struct ConnectProof {
 };
 
 // Return the encoded private data, including the MAC except for a rejection. `request` is the
-// encoded private data of the connect request. docs/wire_format.md, "RDMA bootstrap", describes the
-// layouts.
+// encoded private data of the connect request. docs/reference/wire_format.md, "RDMA bootstrap",
+// describes the layouts.
 std::string EncodeConnect(const ConnectData& data, const TicketKey& key, const ConnectProof& proof);
 std::string EncodeAccept(const AcceptData& data, const TicketKey& key, absl::string_view request);
 std::string EncodeReject(CloseReason reason);

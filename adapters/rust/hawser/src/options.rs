@@ -9,7 +9,7 @@ use std::time::Duration;
 
 /// The options of a node. [`crate::Node::new`] checks them.
 ///
-/// Each option of docs/options.md has a method, except for those of the section Tuning, which
+/// Each option of docs/reference/options.md has a method, except for those of the section Tuning, which
 /// [`Options::set`] sets. Durations are rounded up to the unit of their option.
 ///
 /// ```
@@ -46,8 +46,8 @@ impl Options {
         .set("snapshot_directory", &std::env::temp_dir().to_string_lossy())
     }
 
-    /// Sets an option by its name in docs/options.md. A line break inside the name or the value makes
-    /// [`crate::Node::new`] fail.
+    /// Sets an option by its name in docs/reference/options.md. A line break inside the name or the value
+    /// makes [`crate::Node::new`] fail.
     #[must_use]
     pub fn set(mut self, name: &str, value: &str) -> Self {
         let line = format!("{name}={value}");

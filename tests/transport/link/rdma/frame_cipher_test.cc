@@ -33,7 +33,7 @@ std::string Decrypt(FrameCipher* cipher, std::string frame) {
 }
 
 // The expected bytes were computed with another implementation from the description in
-// docs/wire_format.md, for two frames per key.
+// docs/reference/wire_format.md, for two frames per key.
 TEST(FrameCipherTest, EncryptedFramesHaveDocumentedBytes) {
   FrameCipher cipher(Key(), kProof, /*frames_per_key=*/2);
   const std::pair<const char*, const char*> frames[] = {

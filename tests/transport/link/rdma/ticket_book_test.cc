@@ -164,7 +164,7 @@ TicketKey CountingKey() {
 std::string Hex(const Mac& mac) { return absl::BytesToHexString({mac.data(), mac.size()}); }
 
 // The expected bytes of this test and the next were computed with Python's hmac from the
-// description in docs/wire_format.md.
+// description in docs/reference/wire_format.md.
 TEST_F(TicketBookTest, PrivateDataAndProofsHaveDocumentedBytes) {
   const TicketKey key = CountingKey();
   data_.security = RdmaSecurity::kMac;
