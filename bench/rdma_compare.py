@@ -8,7 +8,7 @@ the virtual machine of tools/rdma_vm, in which tools/benchmark_rdma runs this pr
 runs every contestant once: perftest (ib_send_lat, ib_send_bw), rstream (rsocket),
 bench/link_pingpong over RDMA and over gRPC, and bench/replicate over both. Prints the best and the
 median result of the rounds, and their ratio to the first contestant of each table. See
-docs/benchmarking.md for how to read the results.
+docs/internals/benchmarks.md for how to read the results.
 """
 
 import argparse

@@ -2,7 +2,7 @@
 """Counts the instructions for a request and its response in Hawser and in other RDMA libraries.
 
 Builds the programs of bench/rdma_libraries, and runs them on soft-RoCE in tools/rdma_vm. Use it
-through `tools/benchmark_rdma instructions`. See docs/benchmarking_rdma.md.
+through `tools/benchmark_rdma instructions`. See docs/internals/benchmarks.md.
 """
 
 import argparse

@@ -4,7 +4,7 @@
 Each result replaces its file in bench/results at once. A run that fails or exceeds its time limit
 leaves its file unchanged, and the others go on. The programs are built first, except for those in
 the directories that the variables MEMBERS (with PREFIX) and PROGRAMS name.
-See docs/benchmarking.md.
+See docs/internals/benchmarks.md.
 """
 
 import argparse

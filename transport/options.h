@@ -114,7 +114,7 @@ struct Options {
   // where SetLogSink says, or to stderr.
   LogSink log_sink;
   // An existing directory in which all frames of all links are recorded, in plain text
-  // (docs/recordings.md). This reduces performance. If empty, nothing is recorded.
+  // (docs/troubleshooting.md). This reduces performance. If empty, nothing is recorded.
   std::string record_directory;
 
   // --- RDMA (docs/rdma.md) ---
@@ -181,7 +181,7 @@ struct Options {
   Tuning tuning;
 
   // The traffic class of RDMA packets, which is 4 times the DSCP plus the ECN bits. RoCE networks
-  // lose fewer packets of a certain class, usually 106 (docs/rdma_cards.md). All nodes should have
+  // lose fewer packets of a certain class, usually 106 (docs/rdma.md). All nodes should have
   // the same value. 0 means the default of the kernel.
   uint32_t rdma_traffic_class = 0;
 

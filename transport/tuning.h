@@ -77,7 +77,7 @@ struct Tuning {
   // If a send is not acknowledged within 4.096 us * 2^rdma_ack_timeout_exponent, the device repeats
   // it up to rdma_retries times, and then the link has failed. With the defaults, this takes 0.5 to
   // 3 s, because some devices wait longer than they are told, and others only for the timers of
-  // their own (docs/rdma_cards.md). It matters only if nothing arrives on gRPC either. Some devices
+  // their own (docs/rdma.md). It matters only if nothing arrives on gRPC either. Some devices
   // retry forever if rdma_retries is 7, so 6 is the maximum.
   uint32_t rdma_ack_timeout_exponent = 14;
   uint32_t rdma_retries = 6;

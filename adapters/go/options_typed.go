@@ -92,7 +92,7 @@ func (o Options) WithChecksums(value bool) Options {
 }
 
 // WithRecordDirectory sets record_directory. An existing directory in which all frames of all links
-// are recorded, in plain text (docs/recordings.md).
+// are recorded, in plain text (docs/troubleshooting.md).
 func (o Options) WithRecordDirectory(path string) Options {
 	return o.with("record_directory", path)
 }

@@ -176,7 +176,8 @@ int Run() {
 }  // namespace hawser::bench
 
 int main(int argc, char** argv) {
-  absl::SetProgramUsageMessage("Compares the size and speed of codecs. See docs/benchmarking.md.");
+  absl::SetProgramUsageMessage(
+      "Compares the size and speed of codecs. See docs/internals/benchmarks.md.");
   absl::ParseCommandLine(argc, argv);
   return hawser::bench::Run();
 }

@@ -4,7 +4,7 @@
 //     bazel run --config=opt //bench/groups
 //
 // Each round of each row has new processes, and the tables have the medians of the rounds.
-// docs/benchmarking.md describes the cases.
+// docs/internals/benchmarks.md describes the cases.
 
 #include <sys/mman.h>
 

@@ -1,5 +1,6 @@
 // bench/link_pingpong: measures latency and throughput of a single link, over RDMA and over gRPC,
-// between two processes. See docs/benchmarking.md for what is measured and how to read the results.
+// between two processes. See docs/internals/benchmarks.md for what is measured and how to read the
+// results.
 //
 //     bazel run --config=opt //bench:link_pingpong -- --link=rdma,grpc
 //         --addresses=10.77.0.1,10.77.0.2
@@ -227,7 +228,8 @@ int Main(const std::vector<std::string>& command) {
 }  // namespace hawser::bench
 
 int main(int argc, char** argv) {
-  return hawser::bench::Main(hawser::bench::ParseFlagsOrExit(
-      argc, argv,
-      "Measures single links over RDMA and gRPC between two processes. See docs/benchmarking.md."));
+  return hawser::bench::Main(
+      hawser::bench::ParseFlagsOrExit(argc, argv,
+                                      "Measures single links over RDMA and gRPC between two "
+                                      "processes. See docs/internals/benchmarks.md."));
 }

@@ -92,9 +92,10 @@ ABSL_FLAG(int, entries_per_message, 1, "entries per append message");
 ABSL_FLAG(int, ack_every, 1, "a follower responds to every k-th message");
 ABSL_FLAG(int, groups, 1,
           "number of Raft groups over which Hawser's contestants distribute the log");
-ABSL_FLAG(std::string, record, "",
-          "directory for recordings of the links of Hawser's leaders (docs/recordings.md); times "
-          "measured while recording are not valid results");
+ABSL_FLAG(
+    std::string, record, "",
+    "directory for recordings of the links of Hawser's leaders (docs/troubleshooting.md); times "
+    "measured while recording are not valid results");
 ABSL_FLAG(
     std::string, admin_address, "",
     "listen address of the admin server of Hawser's leader, for example 127.0.0.1:7101; the "

@@ -1,6 +1,6 @@
 // bench/urgent_bound: measures how long a heartbeat takes over a link of a given rate, without and
 // with other traffic. Compares Hawser with a second TCP connection for heartbeats. See
-// docs/benchmarking.md.
+// docs/internals/benchmarks.md.
 
 #include <unistd.h>
 

@@ -4,8 +4,8 @@
     tools/ci/references.py
 
 These are the options in docs/reference/options.md, the metrics in docs/reference/metrics.md, and
-the tables of the stored results in bench/results. Each table stands between the comments <!-- NAME:
-begin --> and <!-- NAME: end -->. The source files are the typed options of Go and Rust.
+the tables of the stored results in bench/results. Each table stands between the comments
+<!-- NAME: begin --> and <!-- NAME: end -->. The source files are the typed options of Go and Rust.
 tests/tidy/references_test.py fails if one of them is outdated.
 """
 

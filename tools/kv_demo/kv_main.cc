@@ -1,4 +1,4 @@
-// A replicated key-value store on libraft and Hawser, and its client. See docs/kv.md.
+// A replicated key-value store on libraft and Hawser, and its client. See docs/tutorial.md.
 
 #include <cstdio>
 #include <string>

@@ -1,7 +1,7 @@
 #ifndef HAWSER_TOOLS_STREAMDUMP_HAWSER_DUMP_H_
 #define HAWSER_TOOLS_STREAMDUMP_HAWSER_DUMP_H_
 
-// Prints one direction of a recorded Hawser link as JSON lines. Format: docs/recordings.md.
+// Prints one direction of a recorded Hawser link as JSON lines. Format: docs/troubleshooting.md.
 
 #include "absl/strings/string_view.h"
 #include "tools/streamdump/dump_result.h"

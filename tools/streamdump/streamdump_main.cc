@@ -1,7 +1,7 @@
 // Prints a recorded stream as JSON lines, one for each message.
 //
 //   streamdump --format=msgapp_v2 --local=2 --remote=1 stream.bin > messages.jsonl
-//   streamdump link1-grpc.sent        (docs/recordings.md)
+//   streamdump link1-grpc.sent        (docs/troubleshooting.md)
 //
 // If the input is damaged, prints the messages before the damage, reports the position and the
 // reason on stderr, and exits with status 1.

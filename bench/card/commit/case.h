@@ -16,7 +16,7 @@ namespace hawser::card {
 inline constexpr uint32_t kFollowersMax = 8;
 
 // A leader sends an entry of 64 bytes to all followers, and waits for all responses before it
-// sends the next. docs/benchmarking_rdma.md describes the settings.
+// sends the next. docs/benchmarking.md describes the settings.
 struct Case {
   LoopKind loop = LoopKind::kThread;
   std::optional<LoopKind> follower_loop;  // By default, that of the leader.

@@ -1,4 +1,4 @@
-// Measures Hawser's own time for a commit, on the card in shared memory. docs/benchmarking_rdma.md
+// Measures Hawser's own time for a commit, on the card in shared memory. docs/benchmarking.md
 // describes the method and the cases.
 
 #include <cerrno>
@@ -22,7 +22,7 @@
 
 ABSL_FLAG(std::string, cases, "",
           "Cases to measure instead of the usual ones, separated by blanks, such as "
-          "'loop=edge,gap_us=20 loop=edge,gap_us=20,grpc' (docs/benchmarking_rdma.md).");
+          "'loop=edge,gap_us=20 loop=edge,gap_us=20,grpc' (docs/benchmarking.md).");
 ABSL_FLAG(int, rounds, 7, "How often each case is measured. The cases take turns.");
 ABSL_FLAG(double, seconds, 0.2, "The duration of one measurement.");
 ABSL_FLAG(uint32_t, delay_ns, 0, "The time that a frame takes on the card, one way.");

@@ -1,4 +1,4 @@
-"""Gives the members an RDMA card in shared memory (docs/benchmarking_rdma.md)."""
+"""Gives the members an RDMA card in shared memory (docs/benchmarking.md)."""
 
 import struct
 import tempfile

@@ -1,6 +1,6 @@
 """Compares the rates of clusters that run at the same time and take short turns.
 
-docs/benchmarking.md describes the method.
+docs/internals/benchmarks.md describes the method.
 """
 
 import math

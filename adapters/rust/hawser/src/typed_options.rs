@@ -167,7 +167,7 @@ impl Options {
     }
 
     /// Sets `record_directory`. An existing directory in which all frames of all links are
-    /// recorded, in plain text (docs/recordings.md).
+    /// recorded, in plain text (docs/troubleshooting.md).
     #[must_use]
     pub fn record_directory(self, path: impl AsRef<Path>) -> Self {
         self.set_path("record_directory", path.as_ref())
