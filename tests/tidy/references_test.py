@@ -138,6 +138,33 @@ class ReferencesTest(unittest.TestCase):
         self.assertIn("NuRaft: 1 client had 3 failed runs (gRPC).", page)
         self.assertRegex(page, r"Not reliable:.* in a storm")
 
+    def test_draws_are_counted_by_reason_without_their_seeds(self) -> None:
+        page = page_with(
+            "bench/RESULTS.md", "draws_nuraft", r"(?s)\| seed .*",
+            "| seed | p99 ms | lost |\n|---|\n| 123456 | 1 | 5 of 7 (p99 4, failed writes 2) |\n"
+            "| 123457 | 1 | 1 of 7 (p99 1) |\n| 123458 | 1 |  |\n\n"
+            "9 draws: 8 compared, 2 lost at least once, 1 lost in most runs or by a failure\n"
+            "21 pairs of runs: 3 failed over Hawser, 4 over the stock transport; "
+            "7 had CPUs over 85% busy\n")
+        self.assertIn("| NuRaft | 8 of 9 | 2 | 1 | p99 (2), failed writes (1) | 3 / 4 |", page)
+        self.assertIn("With NuRaft, CPU time may have limited 7 of the 21", page)
+        self.assertNotIn("123456", page)
+
+    def test_new_case_of_rdma_instructions_gets_a_row(self) -> None:
+        self.assertIn("| 64 B, 8 in flight | 4,320 |", page_with(
+            "bench/RESULTS.md", "rdma_instructions", r"(?=\| 64 B, 64 in flight)",
+            f"| 64 B, 8 in flight |{' 4321 |' * 6}\n"))
+
+    def test_plot_fits_a_ratio_and_has_a_dot_only_if_it_is_resolved(self) -> None:
+        resolved, unresolved, missing = (page_with(
+            "bench/rates.svg", "rates_nuraft", r"(?s)\| contest .*",
+            "| contest | transport | ratio (range) |\n|---|\n"
+            f"| 2 members, 1 client | RDMA | {cell} |\n")
+            for cell in ("700 (600 to 800)", "not resolved (0.00 to 1.10)", "not resolved"))
+        self.assertIn(">1,000</text>", resolved)
+        self.assertEqual(resolved.count("<circle"), unresolved.count("<circle") + 1)
+        self.assertEqual(unresolved.count("linecap"), missing.count("linecap") + 1)
+
     def test_edited_result_is_refused(self) -> None:
         for old, new in (("command: ", "command: nice "), ("date: 2", "date: 3"), ("| 64", "| 65"),
                          ("checksum: ", "")):

@@ -12,6 +12,8 @@ _TRANSPORTS = {
 # In the order of the printed tables.
 _WORKLOADS = ("64 B, 1 in flight", "64 B, 256 in flight", "TLS, 64 B, 1 in flight",
               "TLS, 64 B, 256 in flight", "64 KiB, 16 in flight")
+# The first table has the CPU time of these, from a more precise measurement.
+_IN_FIRST_TABLE = _WORKLOADS[:2]
 _CODECS = {
     ("hawser", "1"): "Hawser",
     ("hawser", "1000"): "Hawser, if 1,000 groups share the stream",
@@ -31,7 +33,7 @@ _CARD = {
 
 
 def origin(read: Read) -> str:
-    return f"All results are of version {load(read, FIRST).version}. Tables name their machine.\n"
+    return f"All results are of version {load(read, FIRST).version}. Each names its machine.\n"
 
 
 def first_table(read: Read) -> str:
@@ -42,11 +44,12 @@ def first_table(read: Read) -> str:
 def commits(read: Read) -> str:
     result = load(read, "commits")
     return table(
-        ("entries and transport", "p50 µs", "its range", "p99 µs", "entries/s",
+        ("entries and transport", "p50 µs", "range of the p50", "p99 µs", "entries/s",
          "CPU µs per entry", "bytes per entry"),
         ([f"{workload}: {_TRANSPORTS[row['contestant']]}",
           rounded(row["p50 us"]), row["min-max"].replace("-", " to "),
-          *(rounded(row[title]) for title in ("p99", "entries/s", "CPU s/M")),
+          rounded(row["p99"]), rounded(row["entries/s"]),
+          "" if workload in _IN_FIRST_TABLE else rounded(row["CPU s/M"]),
           whole(row["B/entry"])]
          for workload, rows in zip(_WORKLOADS, result.tables, strict=True)
          for row in rows)) + footer(result)

@@ -1,7 +1,8 @@
 """Makes the tables of the five Rafts in bench/RESULTS.md from stored results."""
 
 import re
-from typing import Callable, Iterable, Iterator, Sequence
+from collections import Counter
+from typing import Callable, Iterable, Sequence
 
 from stored_results import Read, Row, Stored, find, first_cell, footer, load, rounded, table
 
@@ -55,7 +56,8 @@ def _rates(results: list[tuple[str, Stored]], of_pairs: bool) -> str:
         [name, *(" / ".join(filter(None, _figures(rows[each], "p50 µs", "p99 µs", "CPU µs")))
                  for each in shown)]
         for name, rows in workloads.items() if rows["stock"].get("CPU µs")))
-    return f"{ratios}\n{costs}{failed}{footer(*(result for _, result in results))}"
+    return (f"{ratios}{failed}\n<details><summary>Latencies and CPU time</summary>\n\n{costs}\n"
+            f"</details>\n{footer(*(result for _, result in results))}")
 
 
 def rates(read: Read) -> str:
@@ -114,22 +116,40 @@ def waits(read: Read) -> str:
          if wait(result, "kill", variant))) + footer(*results.values())
 
 
-def draws(read: Read) -> str:
-    def totals() -> Iterator[str]:
-        for raft, result in results.items():
-            lines = re.findall(r"^\d+ draws: .* at least once(?:, \d+ lost.*)?|^\d+ pairs of .*",
-                               result.text, re.MULTILINE)
-            if "p99 ms" not in result.tables[0][0]:
-                lines.append("These draws lack full load, late senders and outages over 300 ms, "
-                             "and were not judged by p99, failed writes or their event")
-            yield f"- {raft}: {'. '.join(lines)}.\n"
+def _draw_totals(result: Stored) -> list[str]:
+    """Returns the cells of one Raft in the table of random scenarios."""
+    def count(words: str) -> str:
+        return re.findall(rf"(\d+) {words}", result.text)[-1]
 
+    losses = [row["lost"] for row in result.tables[0] if row["lost"]]
+    reasons = Counter(reason for cell in losses
+                      for reason in re.findall(r"(?:^|\(|, )([a-z][\w ]*?) \d", cell))
+    if "lost in most runs" in result.text:
+        mostly = count("lost in most runs")
+    else:
+        shares = (re.findall(r"(\d+) of (\d+)", cell) for cell in losses)
+        mostly = str(sum(any(2 * int(lost) > int(runs) for lost, runs in each) for each in shares))
+    return [f"{count('compared')} of {count('draws:')}", count("lost at least once"), mostly,
+            ", ".join(f"{reason} ({number})" for reason, number in reasons.most_common()),
+            f"{count('failed over Hawser')} / {count('over the stock transport;')}"]
+
+
+def _draw_caveats(raft: str, result: Stored) -> str:
+    """Returns a warning if CPU time may have limited many runs, which can hide a loss."""
+    pairs, busy = re.findall(r"(\d+) pairs of runs: .* (\d+) had CPUs", result.text)[-1]
+    if 4 * int(busy) <= int(pairs):
+        return ""
+    return f"\nWith {raft}, CPU time may have limited {busy} of the {pairs} comparisons.\n"
+
+
+def draws(read: Read) -> str:
     results = _load_all(read, "draws")
-    titles = [title for title in ("per s: Hawser / stock", "median ms", "p99 ms", "event s",
-                                  "elections", "lost", "stock lost", "draw")
-              if all(title in result.tables[0][0] for result in results.values())]
-    return "".join(totals()) + "\n" + table(
-        ("Raft and seed", *titles),
-        ([f"{raft}, {row['seed']}", *(row[title] for title in titles)]
-         for raft, result in results.items() for row in result.tables[0] if row["lost"])
-    ) + footer(*results.values())
+    notes = "".join(_draw_caveats(*each) for each in results.items())
+    if any("p99 ms" not in result.tables[0][0] for result in results.values()):
+        notes += ("\nThese scenarios lack full load, late senders and outages over 300 ms, and "
+                  "were not judged by p99, failed writes or their event.\n")
+    return table(
+        ("Raft", "scenarios compared", "lost at least once", "lost in most runs, or by a failure",
+         "what was worse (scenarios)", "failed runs: Hawser / stock"),
+        ([raft, *_draw_totals(result)] for raft, result in results.items())
+    ) + notes + footer(*results.values())

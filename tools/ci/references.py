@@ -4,7 +4,7 @@
     tools/ci/references.py
 
 These are the options in docs/reference/options.md, the metrics in docs/reference/metrics.md, and
-the tables of the stored results in bench/results. Each table stands between the comments
+the tables and plots of the stored results in bench/results. Each table stands between the comments
 <!-- NAME: begin --> and <!-- NAME: end -->. The source files are the typed options of Go and Rust.
 tests/tidy/references_test.py fails if one of them is outdated.
 """
@@ -19,6 +19,7 @@ import reference_groups
 import reference_headlines
 import reference_metrics
 import reference_options
+import reference_plots
 import reference_rafts
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
@@ -58,6 +59,8 @@ SECTIONS: dict[str, dict[str, Callable[[Read], str]]] = {
 FILES: dict[str, Callable[[Read], str]] = {
     "adapters/go/options_typed.go": reference_bindings.go_file,
     "adapters/rust/hawser/src/typed_options.rs": reference_bindings.rust_file,
+    "bench/rates.svg": reference_plots.rates,
+    "bench/pauses.svg": reference_plots.pauses,
 }
 
 

@@ -1,0 +1,119 @@
+"""Draws the plots of bench/RESULTS.md from stored results, as SVG."""
+
+import html
+import math
+import re
+from typing import Iterator, NamedTuple, Sequence
+
+from reference_rafts import RAFTS, wait
+from stored_results import Read, load
+
+_WIDTH, _LEFT, _RIGHT, _TOP, _ROW = 760, 220, 725, 66, 36
+_COLORS = ("#6e7781", "#d55e00", "#0072b2")
+
+
+class Mark(NamedTuple):
+    """A line from `low` to `high`, with a dot at the median if there is one."""
+    low: float
+    high: float
+    median: float | None
+
+
+# One mark for each series, by the label of the row. None stands for a missing measurement.
+Rows = dict[str, list[Mark | None]]
+
+
+def _text(x: float, y: float, words: str, anchor: str = "start") -> str:
+    return f'<text x="{x:.1f}" y="{y}" text-anchor="{anchor}">{html.escape(words)}</text>'
+
+
+def _shapes(mark: Mark, y: float, color: str) -> Iterator[str]:
+    """Draws a mark whose values are in pixels."""
+    yield (f'<path d="M{mark.low:.1f} {y}H{mark.high:.1f}" stroke="{color}" stroke-width="3" '
+           'stroke-linecap="round"/>')
+    if mark.median:
+        yield f'<circle cx="{mark.median:.1f}" cy="{y}" r="4" fill="{color}"/>'
+
+
+def _ticks(rows: Rows) -> list[float]:
+    """Returns the numbers of the series 1, 2, 5, 10, ... that enclose all marks."""
+    ends = [end for marks in rows.values() for mark in marks if mark for end in mark[:2]] or [1]
+    steps = [digit * 10.0 ** power for power in range(-3, 7) for digit in (1, 2, 5)]
+    first = max(step for step in steps if step < min(ends))
+    last = min(step for step in steps if step > max(ends))
+    return [step for step in steps if first <= step <= last]
+
+
+def _plot(title: str, series: Sequence[str], rows: Rows) -> str:
+    """Returns a plot with a logarithmic axis. Its white ground keeps it legible on a dark page."""
+    ticks = _ticks(rows)
+    bottom = _TOP + _ROW * len(rows)
+
+    def x(value: float) -> float:
+        return _LEFT + (_RIGHT - _LEFT) * math.log(value / ticks[0], ticks[-1] / ticks[0])
+
+    parts = [f'<svg xmlns="http://www.w3.org/2000/svg" width="{_WIDTH}" '
+             f'viewBox="0 0 {_WIDTH} {bottom + 30}" font-family="sans-serif" font-size="13">',
+             '<rect width="100%" height="100%" fill="white"/>',
+             f'<g font-weight="bold">{_text(12, 22, title)}</g>']
+    for i, name in enumerate(series):
+        left = 14 + 240 * i
+        parts += [*_shapes(Mark(left, left + 20, left + 10), 44, _COLORS[i]),
+                  _text(left + 28, 48, name)]
+    parts += [f'<rect y="{y}" width="100%" height="{_ROW}" fill="#f3f5f7"/>'
+              for y in range(_TOP, bottom, 2 * _ROW)]
+    for tick in ticks:
+        color = "black" if tick == 1 else "#d0d7de"
+        parts += [f'<path d="M{x(tick):.1f} {_TOP}V{bottom}" stroke="{color}"/>',
+                  _text(x(tick), bottom + 18, f"{tick:,g}", "middle")]
+    for y, (label, marks) in zip(range(_TOP, bottom, _ROW), rows.items()):
+        parts.append(_text(12, y + 22, label))
+        for i, mark in enumerate(marks):
+            if mark:
+                pixels = Mark(x(mark.low), x(mark.high), mark.median and x(mark.median))
+                parts += _shapes(pixels, y + 9 * (i + 1), _COLORS[i])
+    return "\n".join([*parts, "</svg>\n"])
+
+
+def _numbers(cell: str) -> list[float]:
+    """Returns the numbers in a cell. A logarithmic axis has no 0, so the smallest is 0.01."""
+    return [max(0.01, float(number)) for number in re.findall(r"\d[\d.]*", cell)]
+
+
+def _ratio(cell: str) -> Mark | None:
+    """Reads "2.1 (2.0 to 2.2)" or "not resolved (0.9 to 1.1)"."""
+    if " to " not in cell:
+        return None
+    *median, low, high = _numbers(cell)
+    return Mark(low, high, median[0] if median else None)
+
+
+def rates(read: Read) -> str:
+    series = {"stock, tuned": "stock transport, tuned", "gRPC": "Hawser over gRPC",
+              "RDMA": "Hawser over emulated RDMA"}
+    rows: Rows = {}
+    for clients in ("1 client", "64 clients"):
+        for name, title in RAFTS.items():
+            cells = {row["transport"]: row.get("ratio (range)", "")
+                     for row in load(read, f"rates_{name}").tables[0]
+                     if row["contest"] == f"2 members, {clients}"}
+            rows[f"{clients}: {title}"] = [_ratio(cells.get(each, "")) for each in series]
+    return _plot("Commit rate divided by that of the untuned stock transport (more is better)",
+                 list(series.values()), rows)
+
+
+def _wait(cell: str) -> Mark | None:
+    """Reads a median and a maximum, as in "40.0 (158)"."""
+    numbers = _numbers(cell)
+    return Mark(numbers[0], numbers[1], numbers[0]) if len(numbers) > 1 else None
+
+
+def pauses(read: Read) -> str:
+    series = {"own": "stock, default timers", "tuned": "stock, tuned timers",
+              "fast": "Hawser, fast_election=direct"}
+    rows = {f"{words}: {title}": [_wait(wait(load(read, f"waits_{name}"), fault, variant))
+                                  for variant in series]
+            for fault, words in (("kill", "killed"), ("freeze", "frozen"))
+            for name, title in RAFTS.items()}
+    return _plot("Milliseconds that clients wait when the leader fails (less is better)",
+                 list(series.values()), rows)
