@@ -24,6 +24,14 @@ class VersionsTest(unittest.TestCase):
         self.check("HAWSER_VERSION", "adapters/rust/Cargo.toml", r'\nversion = "(.*)"')
         self.check("HAWSER_VERSION", "MODULE.bazel", r'\n    version = "(.*)"')
 
+    def test_changelog_names_the_commits_of_earlier_releases_only(self) -> None:
+        newest, *earlier = re.split(r"\n## (?=Unreleased|Version )", read("CHANGELOG.md"))[1:]
+        commit = r"\nCommit [0-9a-f]{7}"
+        self.assertNotRegex(newest, commit, "a commit cannot contain its own hash")
+        # The release before "Unreleased" may get its commit only with the next release.
+        for section in earlier[1:] if newest.startswith("Unreleased") else earlier:
+            self.assertRegex(section, commit)
+
     def test_crates_stay_compatible_with_what_users_have_asked_for(self) -> None:
         self.assertRegex(read("adapters/rust/Cargo.toml"), r'\nversion = "0\.3\.\d+"')
 
