@@ -24,8 +24,8 @@ struct AdminOptions {
   // Allows plain text on addresses that are not loopback addresses.
   bool allow_insecure_network = false;
   // The TLS options have the same meaning as in the transport's options, and the same files can be
-  // used. With TLS, every caller needs a certificate of this CA. The files are read again when they
-  // change.
+  // used. With TLS, every caller needs a certificate of this CA, except for /live and /ready. The
+  // files are read again when they change.
   std::string tls_certificate_file;
   std::string tls_key_file;
   std::string tls_ca_file;

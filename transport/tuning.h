@@ -7,7 +7,8 @@
 
 namespace hawser {
 
-// Limits and times of a node. The names, defaults and meanings can change with each version.
+// Limits and times of a node. The fields and their names stay in every later version, but their
+// defaults and their effects can change.
 struct Tuning {
   // --- Sizes ---
 

@@ -1,6 +1,6 @@
 """Makes the typed options of Go and Rust from the options of the C interface.
 
-Tuning has no typed options, because its names can change with each version.
+Tuning has no typed options, because few programs need it. They set its options by name.
 """
 
 import re
