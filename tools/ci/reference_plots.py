@@ -9,7 +9,8 @@ from reference_rafts import RAFTS, wait
 from stored_results import Read, load
 
 _WIDTH, _LEFT, _RIGHT, _TOP, _ROW = 760, 220, 725, 66, 36
-_COLORS = ("#6e7781", "#d55e00", "#0072b2")
+# Stock transports are gray in each plot, and Hawser has the colors.
+_BLACK, _GRAY, _ORANGE, _BLUE = "#24292f", "#8c959f", "#d55e00", "#0072b2"
 
 
 class Mark(NamedTuple):
@@ -44,7 +45,7 @@ def _ticks(rows: Rows) -> list[float]:
     return [step for step in steps if first <= step <= last]
 
 
-def _plot(title: str, series: Sequence[str], rows: Rows) -> str:
+def _plot(title: str, series: Sequence[str], colors: Sequence[str], rows: Rows) -> str:
     """Returns a plot with a logarithmic axis. Its white ground keeps it legible on a dark page."""
     ticks = _ticks(rows)
     bottom = _TOP + _ROW * len(rows)
@@ -58,7 +59,7 @@ def _plot(title: str, series: Sequence[str], rows: Rows) -> str:
              f'<g font-weight="bold">{_text(12, 22, title)}</g>']
     for i, name in enumerate(series):
         left = 14 + 240 * i
-        parts += [*_shapes(Mark(left, left + 20, left + 10), 44, _COLORS[i]),
+        parts += [*_shapes(Mark(left, left + 20, left + 10), 44, colors[i]),
                   _text(left + 28, 48, name)]
     parts += [f'<rect y="{y}" width="100%" height="{_ROW}" fill="#f3f5f7"/>'
               for y in range(_TOP, bottom, 2 * _ROW)]
@@ -71,7 +72,7 @@ def _plot(title: str, series: Sequence[str], rows: Rows) -> str:
         for i, mark in enumerate(marks):
             if mark:
                 pixels = Mark(x(mark.low), x(mark.high), mark.median and x(mark.median))
-                parts += _shapes(pixels, y + 9 * (i + 1), _COLORS[i])
+                parts += _shapes(pixels, y + 9 * (i + 1), colors[i])
     return "\n".join([*parts, "</svg>\n"])
 
 
@@ -99,7 +100,7 @@ def rates(read: Read) -> str:
                      if row["contest"] == f"2 members, {clients}"}
             rows[f"{clients}: {title}"] = [_ratio(cells.get(each, "")) for each in series]
     return _plot("Commit rate divided by that of the untuned stock transport (more is better)",
-                 list(series.values()), rows)
+                 list(series.values()), (_GRAY, _ORANGE, _BLUE), rows)
 
 
 def _wait(cell: str) -> Mark | None:
@@ -116,4 +117,4 @@ def pauses(read: Read) -> str:
             for fault, words in (("kill", "killed"), ("freeze", "frozen"))
             for name, title in RAFTS.items()}
     return _plot("Milliseconds that clients wait when the leader fails (less is better)",
-                 list(series.values()), rows)
+                 list(series.values()), (_BLACK, _GRAY, _BLUE), rows)

@@ -1,4 +1,4 @@
-"""Runs the process of one member, and speaks the control protocol of docs/internals/situations.md."""
+"""Runs one member's process, and speaks the control protocol of docs/internals/situations.md."""
 
 import ctypes
 import itertools
