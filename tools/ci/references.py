@@ -50,9 +50,9 @@ SECTIONS: dict[str, dict[str, Callable[[Read], str]]] = {
                   "cost": reference_headlines.cost},
     "docs/reference/metrics.md": {"metrics": reference_metrics.tables},
     "docs/reference/options.md": {"options": reference_options.transport_tables,
-                        "c": reference_options.c_table,
-                        "tuning": reference_options.tuning_tables,
-                        "admin": reference_options.admin_tables},
+                                  "c": reference_options.c_table,
+                                  "tuning": reference_options.tuning_tables,
+                                  "admin": reference_options.admin_tables},
 }
 
 # The files that are generated as a whole.
