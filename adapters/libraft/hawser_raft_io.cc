@@ -48,6 +48,15 @@ int hawser_raft_io_init(struct raft_io* io, struct uv_loop_s* loop, const char* 
   return hawser::libraft::InitRaftIo(io, loop, directory, OptionsOf(*options));
 }
 
+int hawser_raft_io_set_transport(struct raft_io* io, struct raft_uv_transport* transport) {
+  if (transport == nullptr || hawser::libraft::TransportOf(io) != nullptr) {
+    CopyText("the transport must not be NULL, and must be set before raft_init", io->errmsg);
+    return RAFT_INVALID;
+  }
+  hawser::libraft::NetworkOf(io)->ConnectWith(transport);
+  return 0;
+}
+
 int hawser_raft_io_set_option(struct raft_io* io, const char* name, const char* value) {
   if (hawser::libraft::TransportOf(io) != nullptr) {
     CopyText(absl::StrCat(StringOf(name), " must be set before raft_init"), io->errmsg);

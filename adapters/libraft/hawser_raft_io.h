@@ -64,6 +64,7 @@ extern "C" {
 #endif
 
 struct raft_io;
+struct raft_uv_transport;
 struct uv_loop_s;
 
 /* The options of one raft_io. Strings are copied; NULL means "". */
@@ -91,6 +92,17 @@ void hawser_raft_io_options_init(struct hawser_raft_io_options* options);
  * not checked here: raft_init fails if one is invalid. */
 int hawser_raft_io_init(struct raft_io* io, struct uv_loop_s* loop, const char* directory,
                         const struct hawser_raft_io_options* options);
+
+/* Makes all connections with `transport`, which the application would pass to raft_uv_init. Hawser
+ * then opens no port and adds no TLS, and two servers exchange messages only after each has dialed
+ * the other and accepted a connection from it. Call it before raft_init, on all servers, and leave
+ * listen_address empty. Also works for a raft_io of the C++ interface.
+ *
+ * Like raft_uv, `io` initializes, starts and closes `transport`, uses its field `data`, and frees
+ * its streams with raft_free. The streams must be TCP or Unix sockets that work in both directions.
+ * `transport` must live until the callback of raft_close, which waits for its open connects.
+ * Returns 0, or RAFT_INVALID with a description in io->errmsg. */
+int hawser_raft_io_set_transport(struct raft_io* io, struct raft_uv_transport* transport);
 
 /* Sets an option of transport/options.h by its name, such as "rdma_listen_address" or "spin_us",
  * from the text that hawser_create would take. Call it before raft_init, which checks whether the

@@ -83,8 +83,6 @@ class RaftIo {
   Disk disk_{};
   std::optional<WriteQueue> queue_;
   uint64_t refused_appends_ = 0;
-  // raft_uv requires a transport; this one does nothing.
-  raft_uv_transport no_transport_{};
   RaftNetwork network_;
   DiskGuard guard_;
   uv_prepare_t prepare_{};
@@ -108,16 +106,8 @@ void SetErrorMessage(Owner* owner, absl::string_view message) {
 }
 
 int RaftIo::InitDisk(const char* directory) {
-  no_transport_.init = [](raft_uv_transport*, raft_id, const char*) { return 0; };
-  no_transport_.listen = [](raft_uv_transport*, raft_uv_accept_cb) { return 0; };
-  no_transport_.connect = [](raft_uv_transport*, raft_uv_connect*, raft_id, const char*,
-                             raft_uv_connect_cb) -> int { return RAFT_NOCONNECTION; };
-  no_transport_.close = [](raft_uv_transport* transport, raft_uv_transport_close_cb callback) {
-    callback(transport);
-  };
-  SetVersion(&no_transport_);
   disk_.owner = this;
-  const int status = raft_uv_init(&disk_.io, loop_, directory, &no_transport_);
+  const int status = raft_uv_init(&disk_.io, loop_, directory, network_.disk_transport());
   if (status != 0) return status;
   directory_ = directory;
   // The check and the queue are parts of the disk, so they do not apply if the application replaces

@@ -113,7 +113,7 @@ raft_message HeartbeatAfter(raft_message message) {
 // Creates a transport that reports `address` to its peers, as raft_uv does. A server that joins has
 // no other source for raft_leader, and behind sidecars all servers listen at the same address.
 absl::StatusOr<std::unique_ptr<Transport>> CreateTransport(const Options& options,
-                                                           const char* address,
+                                                           const std::string& address,
                                                            RaftHandler* handler) {
   Options advertising = options;
   if (options.advertised_addresses.empty()) advertising.advertised_addresses = {address};
@@ -140,8 +140,18 @@ RaftNetwork::~RaftNetwork() = default;
 
 absl::Status RaftNetwork::Open(raft_id id, const char* address) {
   options_.transport.node_id = id;
-  if (options_.transport.listen_address.empty()) options_.transport.listen_address = address;
-  auto transport = CreateTransport(options_.transport, address, this);
+  std::string& listen_address = options_.transport.listen_address;
+  if (listen_address.empty()) listen_address = admission_ ? kNoListener : address;
+  if (admission_ && options_.transport.listens()) {
+    return absl::InvalidArgumentError(
+        "listen_address would bypass the application's raft_uv_transport; leave it empty");
+  }
+  if (admission_ && options_.transport.tls()) {
+    const LogScope log(id, &options_.transport.log_sink);
+    Log(LogLevel::kWarning,
+        "libraft: the TLS files do not apply to the connections of the raft_uv_transport");
+  }
+  auto transport = CreateTransport(options_.transport, PeerAddress(id, address), this);
   if (!transport.ok()) return transport.status();
   transport_ = *std::move(transport);
   // Like a queue of the transport, snapshots for a stalled disk leave half of the memory free.
@@ -164,6 +174,7 @@ absl::Status RaftNetwork::Start(raft_io_recv_cb receive) {
   }
   UpdateMembers();
   receive_ = receive;
+  if (admission_) admission_->Start(transport_.get());
   return transport_->Start();
 }
 
@@ -325,9 +336,14 @@ void RaftNetwork::Refuse(SendRequest* request, const raft_message& message, absl
   requests_.Finish(request, RAFT_NOCONNECTION);
 }
 
+std::string RaftNetwork::PeerAddress(NodeId node, const char* address) const {
+  return admission_ ? AppAddressOf(node, address) : address;
+}
+
 void RaftNetwork::AddPeer(NodeId node, const char* address) {
-  absl::Status status = transport_->AddPeer(node, {address});
-  if (absl::IsAlreadyExists(status)) status = transport_->UpdatePeer(node, {address});
+  const std::vector<std::string> addresses = {PeerAddress(node, address)};
+  absl::Status status = transport_->AddPeer(node, addresses);
+  if (absl::IsAlreadyExists(status)) status = transport_->UpdatePeer(node, addresses);
   if (!status.ok()) {
     const LogScope log(options_.transport.node_id, &options_.transport.log_sink);
     Log(LogLevel::kWarning, absl::StrCat("libraft: cannot add server ", node, " at \"", address,
@@ -388,6 +404,7 @@ void RaftNetwork::BeforeSleep(raft_io_tick_cb tick) {
     if (members_.list().empty()) leader_watch_.OnLeft();
   }
   leader_watch_.Advance(transport_.get(), tick);
+  if (admission_) admission_->Advance();
 }
 
 void RaftNetwork::Fail(absl::string_view why) {
@@ -410,6 +427,7 @@ void RaftNetwork::Stop() {
   transport_->Resign();
   large_entry_sender_.Clear();
   transport_->Stop(absl::ZeroDuration());
+  if (admission_) admission_->Stop();
   requests_.Cancel();
   while (requests_.Fire()) {
   }
@@ -531,12 +549,16 @@ bool RaftNetwork::IsRemoved(NodeId node) {
 
 UnknownPeerVerdict RaftNetwork::OnUnknownPeer(NodeId node,
                                               absl::Span<const std::string> addresses) {
-  if (!addresses.empty()) members_.Learn(node, addresses[0].c_str());
+  if (!addresses.empty()) members_.Learn(node, RaftAddressOf(addresses[0]).c_str());
   return UnknownPeerVerdict::kProvisional;
 }
 
 void RaftNetwork::OnLeaderLost(const LeaderLoss& loss) { leader_watch_.OnLeaderLost(loss); }
 
 void RaftNetwork::OnCampaign(GroupId group, uint64_t term) { leader_watch_.OnCampaign(term); }
+
+bool RaftNetwork::OnDial(const DialRequest& request) {
+  return admission_ && admission_->Dial(request);
+}
 
 }  // namespace hawser::libraft

@@ -5,12 +5,14 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "adapters/libraft/admission.h"
 #include "adapters/libraft/disk_capacity.h"
 #include "adapters/libraft/large_entry_sender.h"
 #include "adapters/libraft/leader_watch.h"
@@ -22,6 +24,7 @@
 #include "adapters/libraft/send_requests.h"
 #include "adapters/libraft/snapshot_installer.h"
 #include "adapters/libraft/snapshot_sender.h"
+#include "adapters/libraft/uv_transport.h"
 #include "base/log_limiter.h"
 #include "transport/transport.h"
 
@@ -41,6 +44,13 @@ class RaftNetwork final : public RaftHandler {
   ~RaftNetwork() override;
   RaftNetwork(const RaftNetwork&) = delete;
   RaftNetwork& operator=(const RaftNetwork&) = delete;
+
+  // Returns the argument for raft_uv_init.
+  raft_uv_transport* disk_transport() { return uv_transport_.for_disk(); }
+  // Lets `application` make all connections. Must precede Open.
+  void ConnectWith(raft_uv_transport* application) {
+    admission_.emplace(io_, &options_.transport, &uv_transport_, application);
+  }
 
   // Creates the transport, which binds its listener. `address` is this server's address in libraft.
   absl::Status Open(raft_id id, const char* address);
@@ -64,7 +74,7 @@ class RaftNetwork final : public RaftHandler {
   bool polls() const { return polls_; }
 
   // Reports changes of the members and of the leadership to the transport, and continues a fast
-  // election. Has the conditions of LeaderWatch::Advance.
+  // election and the handshakes. Has the conditions of LeaderWatch::Advance.
   void BeforeSleep(raft_io_tick_cb tick);
 
   // Logs `why` the server cannot go on, and shows it in the status. Sends no further message.
@@ -102,6 +112,7 @@ class RaftNetwork final : public RaftHandler {
   UnknownPeerVerdict OnUnknownPeer(NodeId node, absl::Span<const std::string> addresses) override;
   void OnLeaderLost(const LeaderLoss& loss) override;
   void OnCampaign(GroupId group, uint64_t term) override;
+  bool OnDial(const DialRequest& request) override;
 
   raft* server() const { return static_cast<raft*>(io_->data); }
   void SendAppend(SendRequest* request, const raft_message& message);
@@ -132,6 +143,8 @@ class RaftNetwork final : public RaftHandler {
   SendResult PassHeartbeat(const raft_message& heartbeat);
   // Passes `view` to the transport. If the receiver is not a peer, adds it first.
   SendResult Pass(const raft_message& message, const MessageView& view, Hold hold);
+  // Returns the transport's form of `address`, which `node` has in libraft.
+  std::string PeerAddress(NodeId node, const char* address) const;
   void AddPeer(NodeId node, const char* address);
   // Completes `request` with RAFT_NOCONNECTION. Logs `why` at a limited rate.
   void Refuse(SendRequest* request, const raft_message& message, absl::string_view why);
@@ -151,6 +164,8 @@ class RaftNetwork final : public RaftHandler {
   SnapshotInstaller snapshot_installer_;
   LeaderWatch leader_watch_;
   MatchedLog matched_log_;
+  UvTransport uv_transport_;
+  std::optional<Admission> admission_;  // Set if the application makes the connections.
   std::string failure_;
   bool sent_ = false;
   bool polls_ = false;

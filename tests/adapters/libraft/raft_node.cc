@@ -86,6 +86,7 @@ void RaftNode::Start(const std::vector<RaftNode*>& servers) {
   snapshots_restored_ = 0;
   ASSERT_EQ(InitRaftIo(&io_, loop_->get(), directory_.c_str(), settings_.io), 0) << io_.errmsg;
   if (settings_.segment_bytes != 0) raft_uv_set_segment_size(DiskOf(&io_), settings_.segment_bytes);
+  if (settings_.before_init) settings_.before_init(this);
   raft_ = std::make_unique<raft>();
   ASSERT_EQ(raft_init(raft_.get(), &io_, &fsm_, id_, address_.c_str()), 0) << io_.errmsg;
   raft_->data = this;

@@ -43,7 +43,8 @@ class RaftNode {
     unsigned snapshot_threshold = 1024;
     unsigned snapshot_trailing = 128;
     unsigned install_snapshot_timeout_ms = 30000;
-    size_t segment_bytes = 0;  // 0: the default of raft_uv.
+    size_t segment_bytes = 0;                    // 0: the default of raft_uv.
+    std::function<void(RaftNode*)> before_init;  // Runs before each raft_init.
   };
 
   RaftNode(TestLoop* loop, raft_id id, const Settings& settings);
