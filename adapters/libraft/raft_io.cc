@@ -68,6 +68,7 @@ class RaftIo {
   int Fail(const absl::Status& status);
   int CheckLengths(const raft_entry* entries, unsigned n);
   int WatchTransport();
+  void ForwardCapacity();
   void BeforeSleep();
   void SkipSleep();
   void OnDiskFailure(absl::string_view why);
@@ -186,10 +187,14 @@ int RaftIo::WatchTransport() {
   return 0;
 }
 
-void RaftIo::BeforeSleep() {
+void RaftIo::ForwardCapacity() {
 #ifdef HAWSER_LIBRAFT_0_22
   outer_->capacity = disk_.io.capacity;  // A leader without capacity refuses entries.
 #endif
+}
+
+void RaftIo::BeforeSleep() {
+  ForwardCapacity();
   queue_->BeforeSleep(network_.disk_capacity()->segment_bytes());
   if (takes_part() && network_.HasWork()) network_.TurnBeforeSleep();
   // Turn runs callbacks of libraft, which may have called Close, or failed to write.
@@ -226,6 +231,7 @@ int RaftIo::Start(unsigned msecs, raft_io_tick_cb tick, raft_io_recv_cb receive)
   // raft_uv has no connection and never calls the receive callback.
   const int status = disk_.io.start(disk(), msecs, on_tick, [](raft_io*, raft_message*) {});
   network_.disk_capacity()->ReadSegmentSize(directory_);
+  ForwardCapacity();
   return ForwardStatus(status);
 }
 

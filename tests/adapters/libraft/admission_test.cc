@@ -22,7 +22,6 @@ class SharedPortTest : public RaftClusterTest {
  protected:
   SharedPortTest() {
     settings_.io.transport.cluster_id = "cluster-test";
-    settings_.segment_bytes = 256 * 1024;
     settings_.before_init = [this](RaftNode* node) {
       ports_.try_emplace(node->id(), loop_.get(), node->id(), node->address());
       EXPECT_EQ(hawser_raft_io_set_transport(node->io(), &Port(node->id()).transport), 0);
