@@ -39,6 +39,15 @@ bool IsIdleSpare(const raft& self, raft_id id) {
   });
 }
 
+// Returns true if `self` knows a leader other than `id`. Otherwise its configuration may be
+// outdated, and a spare that calls may have become the leader.
+bool KnowsOtherLeader(raft* self, raft_id id) {
+  raft_id leader = 0;
+  const char* address = nullptr;
+  raft_leader(self, &leader, &address);
+  return leader != 0 && leader != id;
+}
+
 }  // namespace
 
 std::string AppAddressOf(raft_id server, absl::string_view address) {
@@ -108,17 +117,19 @@ void Admission::Enter(Handshake* handshake, Stage stage) {
 }
 
 void Admission::Connect(const Handshake& handshake) {
-  const bool spare = handshake.stage == Stage::kConnects &&
-                     IsIdleSpare(*static_cast<raft*>(io_->data), handshake.server);
-  if (spare && connects_to_spare_) return;
+  auto* const self = static_cast<raft*>(io_->data);
+  const bool spare =
+      IsIdleSpare(*self, handshake.server) &&
+      (handshake.stage == Stage::kConnects || KnowsOtherLeader(self, handshake.server));
+  if (spare && connects_to_spares_.count(handshake.stage) != 0) return;
   const auto added = connects_.insert({handshake.stage, handshake.server, handshake.address});
   if (!added.second) return;
-  if (spare) connects_to_spare_ = true;
+  if (spare) connects_to_spares_.insert(handshake.stage);
   const auto done = [this, spare, key = added.first](UvStream stream, int status) {
     const auto& [stage, server, address] = *key;
     Handshake* const waiting = Find(stage, server, address);
+    if (spare) connects_to_spares_.erase(stage);
     connects_.erase(key);
-    if (spare) connects_to_spare_ = false;
     if (waiting != nullptr) OnConnected(waiting, std::move(stream), status);
   };
   connector_->Connect(handshake.server, handshake.address, done);
@@ -138,7 +149,7 @@ void Admission::OnConnected(Handshake* handshake, UvStream stream, int status) {
   if (!Greet(handshake, stream.get(), calls ? kAskLetter : kBackLetter)) return;
   Enter(handshake, calls ? Stage::kAwaitsBack : Stage::kAwaitsConfirm);
   if (calls) return Watch(handshake, std::move(stream));
-  handshake->back = std::move(stream);
+  WatchBack(handshake, std::move(stream));
 }
 
 // A new connection has room for a greeting. uv_write could raise SIGPIPE.
@@ -165,6 +176,20 @@ void Admission::Watch(Handshake* handshake, UvStream stream) {
     reading->owner->OnRead(reading, bytes);
   };
   const int status = uv_read_start(handshake->stream.get(), allocate, on_read);
+  if (status != 0) Fail(handshake, uv_strerror(status));
+}
+
+// The caller sends nothing on this connection, and closes it first only to refuse it.
+void Admission::WatchBack(Handshake* handshake, UvStream stream) {
+  stream->data = handshake;
+  handshake->back = std::move(stream);
+  // Without a buffer, libuv reports each event as an error.
+  const auto allocate = [](uv_handle_t*, size_t, uv_buf_t* buffer) { *buffer = {}; };
+  const auto on_read = [](uv_stream_t* handle, ssize_t, const uv_buf_t*) {
+    auto* const refused = static_cast<Handshake*>(handle->data);
+    refused->owner->Fail(refused, "it has not accepted the connection back");
+  };
+  const int status = uv_read_start(handshake->back.get(), allocate, on_read);
   if (status != 0) Fail(handshake, uv_strerror(status));
 }
 
@@ -196,11 +221,10 @@ void Admission::OnRead(Handshake* handshake, ssize_t bytes) {
 }
 
 void Admission::OnBack(Handshake* back) {
-  End(back);
   const auto found = std::find_if(handshakes_.begin(), handshakes_.end(), [back](const auto& each) {
     return each.stage == Stage::kAwaitsBack && each.sent.caller == back->received.caller;
   });
-  if (found == handshakes_.end()) return;
+  if (found == handshakes_.end()) return End(back);
   Handshake* const call = &*found;
   if (call->server != back->server) {
     return Fail(call, absl::StrCat("server ", back->server, " is at this address"));

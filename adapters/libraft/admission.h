@@ -9,6 +9,7 @@
 //   1. The caller connects, and sends a greeting 'A' (ask) with a random token.
 //   2. The callee connects to the caller's address, and sends 'B' (back) with a second token.
 //   3. The caller sends 'C' (confirm) on the first connection, which both then hand to Hawser.
+//   4. The callee closes the second connection.
 //
 // A greeting has 48 bytes: "hawser1", its letter, 8 zero bytes, and the tokens of the caller and
 // the callee, with 16 bytes each. raft_uv takes the zeros for an invalid length, and disconnects.
@@ -39,7 +40,7 @@ std::string RaftAddressOf(absl::string_view address);
 //
 // A connect of the application cannot be cancelled, and may block a thread of libuv's pool, which
 // the disk needs too. So each server has at most one open connect for step 1 and one for step 2,
-// and the spare servers, which raft_uv would not dial, share one for step 1.
+// and the spare servers, which raft_uv would not dial, share one for each step.
 //
 // A RaftNetwork owns one if the application makes its connections. Must be used on the thread that
 // runs the libuv loop.
@@ -105,6 +106,7 @@ class Admission {
   // Sends a greeting on `stream`. Returns false if that has failed and ended the handshake.
   bool Greet(Handshake* handshake, uv_stream_t* stream, char letter);
   void Watch(Handshake* handshake, UvStream stream);
+  void WatchBack(Handshake* handshake, UvStream stream);
   void OnRead(Handshake* handshake, ssize_t bytes);
   void OnBack(Handshake* back);
   void HandOver(Handshake* handshake);
@@ -119,7 +121,7 @@ class Admission {
   Transport* transport_ = nullptr;
   std::list<Handshake> handshakes_;  // Advance removes those that have ended.
   std::set<Key> connects_;           // A connect can outlive its handshake, and serve the next one.
-  bool connects_to_spare_ = false;
+  std::set<Stage> connects_to_spares_;
   LogLimiter log_;
 };
 

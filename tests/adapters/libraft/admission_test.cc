@@ -68,6 +68,13 @@ class SharedPortTest : public RaftClusterTest {
     return loop_.RunUntil([&] { return absl::StrContains(Streams(), text); });
   }
 
+  // Returns a socket on which server `id` at `from` has begun a handshake with `node`.
+  static int Ask(const RaftNode* node, raft_id id, const std::string& from) {
+    const int socket = SharedPort::Open(node->address(), id, from);
+    EXPECT_EQ(write(socket, ("hawser1A" + std::string(40, '\0')).data(), 48), 48);
+    return socket;
+  }
+
   // Returns what arrives on `socket` until the server closes it.
   std::string ReadToEnd(int socket) {
     std::string all;
@@ -146,15 +153,28 @@ TEST_F(SharedPortTest, ServerThatIsNotDialedGetsNoLink) {
 
 TEST_F(SharedPortTest, CallerWithoutTheTokenIsDisconnected) {
   RaftNode* const node = StartAlone();
-  NewNode()->Start();
-  Port(2).not_accepted = {1};
-  const int socket = SharedPort::Open(node->address(), 2, nodes_[1]->address());
-  ASSERT_EQ(write(socket, ("hawser1A" + std::string(40, '\0')).data(), 48), 48);
-  ASSERT_TRUE(loop_.RunUntil([&] { return Port(2).refusals == 1; }));
+  SharedPort silent(loop_.get(), 2, "silent");
+  silent.transport.listen(&silent.transport, [](raft_uv_transport* self, raft_id, const char*,
+                                                uv_stream_t* back) { self->data = back; });
+  const int socket = Ask(node, 2, "silent");
+  ASSERT_TRUE(loop_.RunUntil([&] { return silent.transport.data != nullptr; }));
   // The transport would respond to the preface of HTTP/2.
   const std::string rest = "hawser1C" + std::string(40, '\0') + "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
   ASSERT_EQ(write(socket, rest.data(), rest.size()), 72);
   EXPECT_EQ(ReadToEnd(socket), "");
+  uv_close(static_cast<uv_handle_t*>(silent.transport.data),
+           [](uv_handle_t* back) { raft_free(back); });
+}
+
+TEST_F(SharedPortTest, RefusedConnectionBackIsRepeatedSoon) {
+  StartAlone();
+  NewNode()->Start();
+  Port(1).not_accepted = {2};
+  Change(raft_add, 2, nodes_[1]->address().c_str());
+  ASSERT_TRUE(loop_.RunUntil([&] { return Port(1).refusals > 0; }));
+  Port(1).not_accepted.clear();
+  // The handshake's limit is longer.
+  EXPECT_TRUE(loop_.RunUntil([&] { return IsUp(1, 2); }, absl::Seconds(8))) << Streams();
 }
 
 TEST_F(SharedPortTest, OtherServerAtTheAddressIsNamed) {
@@ -199,6 +219,39 @@ TEST_F(SharedPortTest, SparesShareOneConnectThatDelaysNoPromotion) {
   Change(raft_add, 2, nodes_[1]->address().c_str());
   Change(raft_assign, 2, RAFT_VOTER);
   EXPECT_EQ(Port(1).hanging.size(), 1u);
+}
+
+TEST_F(SharedPortTest, SparesThatCallShareOneConnectBack) {
+  RaftNode* const leader = StartAlone();
+  Port(1).hangs = {5, 6, 7, 8};
+  std::set<int> sockets;
+  for (const raft_id id : Port(1).hangs) {
+    Change(raft_add, id, std::to_string(id).c_str());
+    sockets.insert(Ask(leader, id, std::to_string(id)));
+  }
+  NewNode()->Start();
+  Change(raft_add, 2, nodes_[1]->address().c_str());
+  Change(raft_assign, 2, RAFT_VOTER);
+  EXPECT_EQ(Port(1).hanging.size(), 2u);
+  for (const int socket : sockets) close(socket);
+}
+
+TEST_F(SharedPortTest, ServerReturnsAtAnotherAddress) {
+  RaftNode* const leader = StartAlone();
+  NewNode()->Start();
+  Change(raft_add, 2, nodes_[1]->address().c_str());
+  Change(raft_assign, 2, RAFT_STANDBY);
+  nodes_[1] = std::make_unique<RaftNode>(&loop_, 2, settings_);
+  ports_.erase(2);
+  nodes_[1]->Start();
+  const auto remove = [](raft* server, raft_change* request, raft_id id, int, raft_change_cb done) {
+    return raft_remove(server, request, id, done);
+  };
+  Change(remove, 2, 0);
+  Change(raft_add, 2, nodes_[1]->address().c_str());
+  Change(raft_assign, 2, RAFT_VOTER);
+  Commit(leader, 20);
+  ExpectAllApplied();
 }
 
 TEST_F(SharedPortTest, HungConnectIsNotRepeatedAndCloseWaitsForIt) {
