@@ -68,6 +68,7 @@ class RaftIo {
   int Fail(const absl::Status& status);
   int CheckLengths(const raft_entry* entries, unsigned n);
   int WatchTransport();
+  void ForwardCapacity();
   void BeforeSleep();
   void SkipSleep();
   void OnDiskFailure(absl::string_view why);
@@ -83,8 +84,6 @@ class RaftIo {
   Disk disk_{};
   std::optional<WriteQueue> queue_;
   uint64_t refused_appends_ = 0;
-  // raft_uv requires a transport; this one does nothing.
-  raft_uv_transport no_transport_{};
   RaftNetwork network_;
   DiskGuard guard_;
   uv_prepare_t prepare_{};
@@ -108,16 +107,8 @@ void SetErrorMessage(Owner* owner, absl::string_view message) {
 }
 
 int RaftIo::InitDisk(const char* directory) {
-  no_transport_.init = [](raft_uv_transport*, raft_id, const char*) { return 0; };
-  no_transport_.listen = [](raft_uv_transport*, raft_uv_accept_cb) { return 0; };
-  no_transport_.connect = [](raft_uv_transport*, raft_uv_connect*, raft_id, const char*,
-                             raft_uv_connect_cb) -> int { return RAFT_NOCONNECTION; };
-  no_transport_.close = [](raft_uv_transport* transport, raft_uv_transport_close_cb callback) {
-    callback(transport);
-  };
-  SetVersion(&no_transport_);
   disk_.owner = this;
-  const int status = raft_uv_init(&disk_.io, loop_, directory, &no_transport_);
+  const int status = raft_uv_init(&disk_.io, loop_, directory, network_.disk_transport());
   if (status != 0) return status;
   directory_ = directory;
   // The check and the queue are parts of the disk, so they do not apply if the application replaces
@@ -196,10 +187,14 @@ int RaftIo::WatchTransport() {
   return 0;
 }
 
-void RaftIo::BeforeSleep() {
+void RaftIo::ForwardCapacity() {
 #ifdef HAWSER_LIBRAFT_0_22
   outer_->capacity = disk_.io.capacity;  // A leader without capacity refuses entries.
 #endif
+}
+
+void RaftIo::BeforeSleep() {
+  ForwardCapacity();
   queue_->BeforeSleep(network_.disk_capacity()->segment_bytes());
   if (takes_part() && network_.HasWork()) network_.TurnBeforeSleep();
   // Turn runs callbacks of libraft, which may have called Close, or failed to write.
@@ -236,6 +231,7 @@ int RaftIo::Start(unsigned msecs, raft_io_tick_cb tick, raft_io_recv_cb receive)
   // raft_uv has no connection and never calls the receive callback.
   const int status = disk_.io.start(disk(), msecs, on_tick, [](raft_io*, raft_message*) {});
   network_.disk_capacity()->ReadSegmentSize(directory_);
+  ForwardCapacity();
   return ForwardStatus(status);
 }
 
