@@ -17,6 +17,12 @@ endif()
 add_executable(hello hello.cc)
 target_link_libraries(hello PRIVATE hawser::hawser${suffix})
 
+# A leader and two followers as processes, with TLS and the admin server.
+if(TARGET hawser::admin${suffix})
+  add_executable(replicated_log replicated_log.cc)
+  target_link_libraries(replicated_log PRIVATE hawser::admin${suffix})
+endif()
+
 # Two nodes that exchange raftpb messages.
 add_executable(two_nodes_raftpb two_nodes_raftpb.cc)
 target_link_libraries(two_nodes_raftpb PRIVATE hawser::raftpb${suffix})
