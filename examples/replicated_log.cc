@@ -6,9 +6,8 @@
 //   ./replicated_log 1 127.0.0.1 127.0.0.2 127.0.0.3    # Start 2 and 3 in other terminals.
 //   hawserctl --flagfile=hawserctl.conf cluster
 //
-// Restart a follower, and it catches up. If the addresses belong to RDMA cards, the streams use
-// RDMA. Unlike a Raft, this program has no elections and no disk, so a restart of the leader begins
-// a new log.
+// Restart a follower, and it catches up. Nodes that have RDMA cards use them. Unlike a Raft, this
+// program has no elections and no disk, so a restart of the leader begins a new log.
 
 #include <unistd.h>
 
@@ -168,6 +167,7 @@ int main(int argc, char** argv) {
   options.node_id = id;
   options.cluster_id = "log";
   options.listen_address = words[id] + ":7001";
+  options.rdma_listen_address = "0.0.0.0:0";  // All RDMA cards, if there are any.
   admin.listen_address = words[id] + ":7101";
   admin.http_address = words[id] + ":7201";
   admin.change_token_file = "admin.token";
