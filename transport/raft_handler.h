@@ -28,6 +28,10 @@ enum class UnknownPeerVerdict : uint8_t {
   kUnlessRemoved,  // Refuse a node that RemovePeer has removed, accept others like kProvisional.
 };
 
+// The default implementations ignore parameters whose names the comments need.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wunused-parameter"
+
 // Receives the messages and events of one Transport. Implemented by the application.
 //
 // All callbacks run on one thread, one at a time: the thread of the event loop, or in
@@ -134,6 +138,8 @@ class RaftHandler {
   // application does not dial.
   virtual bool OnDial(const DialRequest& request) { return false; }
 };
+
+#pragma GCC diagnostic pop
 
 }  // namespace hawser
 

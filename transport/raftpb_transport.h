@@ -28,7 +28,7 @@ class RaftpbHandler : public RaftHandler {
 
   // Handles a message that cannot be represented completely as raftpb, for example because it has
   // the snapshot metadata of another Raft implementation. By default, the message is ignored.
-  virtual void OnNotRaftpb(NodeId from, GroupId group, const MessageView& view) {}
+  virtual void OnNotRaftpb(NodeId /*from*/, GroupId /*group*/, const MessageView& /*view*/) {}
 
   void OnMessage(NodeId from, GroupId group, const MessageView& view, Lease lease) final;
 

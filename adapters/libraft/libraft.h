@@ -39,7 +39,7 @@ inline constexpr bool kIgnoresSendStatus = false;
 #endif
 
 // Sets the version of a transport for raft_uv, which libraft 0.22 requires.
-inline void SetVersion(raft_uv_transport* transport) {
+inline void SetVersion([[maybe_unused]] raft_uv_transport* transport) {
 #ifdef HAWSER_LIBRAFT_0_22
   transport->version = 1;
 #endif

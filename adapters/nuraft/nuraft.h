@@ -519,13 +519,14 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
 
   // --- RaftHandler ---
 
-  void OnMessage(NodeId from, GroupId group, const MessageView& message, Lease lease) override {}
-  void OnCallAppend(NodeId from, GroupId group, const MessageView& message, Lease lease,
+  void OnMessage(NodeId /*from*/, GroupId /*group*/, const MessageView& /*message*/,
+                 Lease /*lease*/) override {}
+  void OnCallAppend(NodeId from, GroupId group, const MessageView& message, Lease /*lease*/,
                     CallResponder responder) override {
     servers_.OnAppend(group, from, message, std::move(responder));
   }
-  void OnUnreachable(NodeId node, const LossReport& report) override {}
-  void OnPeerChange(NodeId node, bool up, LinkKind link, CloseReason reason) override {
+  void OnUnreachable(NodeId /*node*/, const LossReport& /*report*/) override {}
+  void OnPeerChange(NodeId node, bool up, LinkKind /*link*/, CloseReason /*reason*/) override {
     peers_.SetConnected(node, up);
     if (!up) servers_.OnClosed(node);
     if (up) AskForAppends(node);
@@ -535,7 +536,8 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   void OnLeaderLost(const LeaderLoss& loss) override { servers_.OnLeaderLost(loss); }
   void OnCampaign(GroupId group, uint64_t term) override { servers_.OnCampaign(group, term); }
   // A server that was removed can be added again with the same id.
-  UnknownPeerVerdict OnUnknownPeer(NodeId node, absl::Span<const std::string> addresses) override {
+  UnknownPeerVerdict OnUnknownPeer(NodeId /*node*/,
+                                   absl::Span<const std::string> /*addresses*/) override {
     return UnknownPeerVerdict::kProvisional;
   }
 

@@ -52,7 +52,7 @@ class HeadersTest(unittest.TestCase):
         with open(source, "w", encoding="utf-8") as file:
             file.write(f'#include "{header}"\n')
         depends = source + compiler + ".d"
-        installed.run([compiler, *flags, "-Wall", "-Wextra", "-Wno-unused-parameter", "-Werror",
+        installed.run([compiler, *flags, "-Wall", "-Wextra", "-Werror",
                        f"-I{self.include}", "-fsyntax-only", "-MD", "-MF", depends, source])
         with open(depends, encoding="utf-8") as file:
             return [os.path.realpath(path) for path in re.findall(r"(/\S+)", file.read())]

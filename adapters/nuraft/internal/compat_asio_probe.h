@@ -43,7 +43,7 @@ class NuRaftAsioProbe {
     auto request = std::make_shared<::nuraft::req_msg>(0, ::nuraft::append_entries_request, source,
                                                        destination, 0, 0, 0);
     // NuRaft holds no reference to a client during its SSL handshake, which outlasts this call.
-    ::nuraft::rpc_handler keep_client = [client](auto& response, auto& error) {};
+    ::nuraft::rpc_handler keep_client = [client](auto& /*response*/, auto& /*error*/) {};
     try {
       client->send(request, keep_client, kPatienceMs);
     } catch (const std::exception& exception) {
@@ -70,7 +70,7 @@ class NuRaftAsioProbe {
   static constexpr size_t kDataSizeBytes = 4;
 
   struct LogReader final : ::nuraft::logger {
-    void put_details(int level, const char* file, const char* function, size_t line,
+    void put_details(int /*level*/, const char* /*file*/, const char* /*function*/, size_t /*line*/,
                      const std::string& text) override {
       ssl = ssl || absl::StrContains(text, "SSL ENABLED");
     }

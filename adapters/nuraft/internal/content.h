@@ -157,7 +157,7 @@ class NuRaftResponseWriter final : public ContentWriter {
   explicit NuRaftResponseWriter(std::shared_ptr<NuRaftContent> content)
       : content_(std::move(content)) {}
 
-  void Write(absl::string_view bytes, Lease lease, Done done) override {
+  void Write(absl::string_view bytes, Lease /*lease*/, Done done) override {
     std::move(done)(content_->Add(bytes));
   }
   void Finish(Done done) override { std::move(done)(absl::OkStatus()); }

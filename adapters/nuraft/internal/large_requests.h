@@ -86,7 +86,7 @@ class NuRaftLargeRequests {
     Writer(NuRaftLargeRequests* owner, std::shared_ptr<Arrival> arrival, CallResponder responder)
         : owner_(*owner), arrival_(std::move(arrival)), responder_(std::move(responder)) {}
 
-    void Write(absl::string_view bytes, Lease lease, Done done) override {
+    void Write(absl::string_view bytes, Lease /*lease*/, Done done) override {
       Arrival& arrival = *arrival_;
       if (arrival.stage != Stage::kArriving ||
           bytes.size() > arrival.header.bytes - arrival.content.bytes()) {

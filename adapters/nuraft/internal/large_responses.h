@@ -49,8 +49,8 @@ class NuRaftResponseReader final : public ContentReader {
  private:
   class Response final : public CallResponder::Sink {
    public:
-    void Answer(uint64_t call, CallStatus status, absl::string_view bytes,
-                const MessageView* message, Hold hold) override {
+    void Answer(uint64_t /*call*/, CallStatus status, absl::string_view bytes,
+                const MessageView* /*message*/, Hold hold) override {
       absl::StatusOr<std::unique_ptr<ContentReader>> reader =
           absl::UnknownError(bytes.substr(0, 256));
       if (status == CallStatus::kOk) reader = NuRaftReadCopy(bytes);
@@ -128,8 +128,8 @@ class NuRaftLargeResponses : public std::enable_shared_from_this<NuRaftLargeResp
               CallResponder responder)
         : owner(std::move(owner)), node(node), group(group), responder(std::move(responder)) {}
 
-    void Answer(uint64_t call, CallStatus status, absl::string_view bytes,
-                const MessageView* message, Hold hold) override {
+    void Answer(uint64_t /*call*/, CallStatus status, absl::string_view bytes,
+                const MessageView* /*message*/, Hold hold) override {
       if (status != CallStatus::kOk) return std::move(responder).Fail(status, bytes);
       if (!owner->IsLarge(node, bytes.size())) return std::move(responder).Reply(bytes, hold);
       std::move(responder).Fail(CallStatus::kServerError, owner->Keep(node, group, bytes));

@@ -96,7 +96,7 @@ class NuRaftTest(WithNuRaft):
 
     def test_example(self):
         self.assertIn("sum: 6\n" * 3, self.output_of(
-            ["examples/counter.cc"], "-Wall", "-Werror"))
+            ["examples/counter.cc"], "-Wall", "-Wextra", "-Werror"))
 
     def test_adapter(self):
         installed.run(["sh", "-ec", CERTIFICATES], cwd=self.scratch)
