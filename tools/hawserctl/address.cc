@@ -32,8 +32,8 @@ constexpr Cause kCauses[] = {
     {"certificate verify failed",
      "the CA in --tls_ca_file has not issued the certificate of the server, or it has expired"},
     {"Failed to create security handshaker",
-     "--tls_key_file does not match --tls_certificate_file, one of the files is not PEM, or "
-     "OpenSSL has no working provider (openssl rand -hex 1 then fails with the reason)"},
+     "gRPC's library cannot use the files of the --tls_* flags; the key may be too weak"},
+    {"ALPN", "the server does not offer gRPC; this may be the port of the status page"},
     {"http1.x server", "this is the port of a web server, such as the status page"},
     {"Failed parsing HTTP/2", "another program uses this port"},
     {"DNS resolution failed", "the host name cannot be resolved"},
@@ -75,7 +75,7 @@ absl::StatusOr<std::string> ServerAddresses(absl::string_view list) {
   return absl::StrJoin(addresses, ",");
 }
 
-std::string CauseOf(const grpc::Status& status, bool tls) {
+std::string CauseOf(const grpc::Status& status, bool tls, absl::string_view certificate_problem) {
   if (status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) {
     return "nothing has arrived within --timeout_seconds";
   }
@@ -84,7 +84,10 @@ std::string CauseOf(const grpc::Status& status, bool tls) {
     if (absl::StrContains(message, cause.words)) return cause.text;
   }
   if (absl::StrContains(message, "Socket closed") ||
-      absl::StrContains(message, "Connection reset")) {
+      absl::StrContains(message, "Connection reset") || absl::StrContains(message, "Broken pipe")) {
+    if (!certificate_problem.empty()) {
+      return absl::StrCat("the server has closed the connection; ", certificate_problem);
+    }
     return tls ? kRefusedCertificate : kUsesTls;
   }
   // The library puts its own steps before the cause: "failed to connect to all addresses; last

@@ -17,7 +17,9 @@ namespace hawser::ctl {
 absl::StatusOr<std::string> ServerAddresses(absl::string_view list);
 
 // Returns why there was no response, for an operator. `tls` is true if the client used TLS.
-std::string CauseOf(const grpc::Status& status, bool tls);
+// `certificate_problem` is what the client has found wrong with its own certificate, or empty.
+std::string CauseOf(const grpc::Status& status, bool tls,
+                    absl::string_view certificate_problem = {});
 
 // True if a certificate with `name` belongs to the server `wanted`. `wanted` can end with /*, which
 // stands for all nodes of a cluster.

@@ -15,10 +15,12 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "admin/diagnosis/members.h"
 #include "base/read_file.h"
 #include "tools/hawserctl/address.h"
+#include "transport/link/security/certificates.h"
 
 namespace hawser::ctl {
 namespace {
@@ -50,7 +52,10 @@ class NameVerifier : public tls::ExternalCertificateVerifier {
   const std::string name_;
 };
 
-absl::StatusOr<std::shared_ptr<grpc::ChannelCredentials>> Credentials(const ToolFlags& flags) {
+// Returns the credentials of `flags`. Sets `certificate_problem` if the CA does not verify the
+// client's certificate. That is no error yet, because the server can trust further CAs.
+absl::StatusOr<std::shared_ptr<grpc::ChannelCredentials>> Credentials(
+    const ToolFlags& flags, std::string* certificate_problem) {
   const std::string* const needed[] = {&flags.tls_ca_file, &flags.tls_certificate_file,
                                        &flags.tls_key_file, &flags.tls_server_name};
   const auto given =
@@ -66,6 +71,9 @@ absl::StatusOr<std::shared_ptr<grpc::ChannelCredentials>> Credentials(const Tool
     if (!text.ok()) return text.status();
     pem[i] = *std::move(text);
   }
+  const absl::Status checked = CheckClientCertificate({pem[1], pem[2], pem[0]});
+  if (!checked.ok() && !absl::IsUnauthenticated(checked)) return checked;
+  *certificate_problem = std::string(checked.message());
   tls::TlsChannelCredentialsOptions options;
   options.set_certificate_provider(std::make_shared<tls::StaticDataCertificateProvider>(
       pem[0], std::vector<tls::IdentityKeyCertPair>{{pem[2], pem[1]}}));
@@ -99,7 +107,8 @@ absl::StatusOr<std::unique_ptr<Client>> Client::Create(const ToolFlags& flags) {
                        ": the token contains white space or characters that are not printable"));
     }
   }
-  absl::StatusOr<std::shared_ptr<grpc::ChannelCredentials>> credentials = Credentials(flags);
+  absl::StatusOr<std::shared_ptr<grpc::ChannelCredentials>> credentials =
+      Credentials(flags, &client->certificate_problem_);
   if (!credentials.ok()) return credentials.status();
   grpc::ChannelArguments arguments;
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
@@ -124,21 +133,27 @@ std::unique_ptr<grpc::ClientContext> Client::Context() const {
   return context;
 }
 
+std::string Client::Cause(const grpc::Status& status) const {
+  const bool needs_token = status.error_code() == grpc::StatusCode::UNAUTHENTICATED ||
+                           absl::StrContains(status.error_message(), "neither this token");
+  if (needs_token && token_.empty())
+    return absl::StrCat(status.error_message(), "; set --token_file");
+  return CauseOf(status, !flags_.tls_ca_file.empty(), certificate_problem_);
+}
+
 int Client::Report(const grpc::Status& status) const {
   switch (status.error_code()) {
     case grpc::StatusCode::OK:
       return kExitOk;
     case grpc::StatusCode::UNAVAILABLE:
     case grpc::StatusCode::DEADLINE_EXCEEDED:
-      return Complain(kExitUnreachable,
-                      absl::StrCat("no response from an admin server at ", flags_.address, ": ",
-                                   CauseOf(status, !flags_.tls_ca_file.empty()),
-                                   other_addresses_.empty() ? "" : kOnlyFirst, other_addresses_));
+      return Complain(
+          kExitUnreachable,
+          absl::StrCat("no response from an admin server at ", flags_.address, ": ", Cause(status),
+                       other_addresses_.empty() ? "" : kOnlyFirst, other_addresses_));
     case grpc::StatusCode::UNAUTHENTICATED:
-      return Complain(kExitForbidden, absl::StrCat(status.error_message(),
-                                                   token_.empty() ? "; set --token_file" : ""));
     case grpc::StatusCode::PERMISSION_DENIED:
-      return Complain(kExitForbidden, status.error_message());
+      return Complain(kExitForbidden, Cause(status));
     case grpc::StatusCode::UNIMPLEMENTED:
       return Complain(
           kExitFailed,

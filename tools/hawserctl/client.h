@@ -31,6 +31,9 @@ class Client {
   // Returns a context with the token and no deadline.
   std::unique_ptr<grpc::ClientContext> EndlessContext() const;
 
+  // Returns why a call has failed with `status`, for an operator.
+  std::string Cause(const grpc::Status& status) const;
+
   // Prints an error to stderr unless `status` is OK. Returns the exit code of the program.
   int Report(const grpc::Status& status) const;
 
@@ -40,6 +43,7 @@ class Client {
   ToolFlags flags_;
   std::string other_addresses_;  // Those in --address after the first one.
   std::string token_;
+  std::string certificate_problem_;  // Why a server may refuse the certificate, or empty.
   std::unique_ptr<Stub> stub_;
 };
 

@@ -15,7 +15,6 @@
 #include "absl/strings/str_split.h"
 #include "absl/time/clock.h"
 #include "admin/diagnosis/health.h"
-#include "tools/hawserctl/address.h"
 #include "tools/hawserctl/client.h"
 #include "tools/hawserctl/cluster_text.h"
 #include "tools/hawserctl/command.h"
@@ -100,7 +99,7 @@ class ClusterSurvey {
     }
     const grpc::Status status =
         (**client)->ListStreams((*client)->Context().get(), {}, &response.list);
-    if (!status.ok()) response.error = CauseOf(status, !flags.tls_ca_file.empty());
+    if (!status.ok()) response.error = (*client)->Cause(status);
     return response;
   }
 
@@ -189,6 +188,9 @@ int RunHealth(const ToolFlags& flags, Arguments arguments) {
 
 int RunCluster(const ToolFlags& flags, Arguments arguments) {
   if (!arguments.empty()) return Complain(kExitUsage, "cluster takes no arguments");
+  if (const absl::Status status = Client::Create(flags).status(); !status.ok()) {
+    return Complain(kExitUsage, status.message());
+  }
   ClusterSurvey survey(flags);
   if (!survey.Run()) return kExitUnreachable;
   if (survey.cluster_ids().size() > 1) {

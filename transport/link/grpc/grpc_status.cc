@@ -5,6 +5,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 #include "transport/wire/clean_text.h"
 
 namespace hawser {
@@ -108,6 +109,11 @@ GrpcResponse InterpretResponse(const GrpcHeaders& headers) {
                           : CloseReason::kLinkError;
     response.text = absl::StrCat("gRPC status ", CleanText(headers.grpc_status), ": ",
                                  DecodeGrpcMessage(headers.grpc_message));
+    if (headers.grpc_status == "12") {  // UNIMPLEMENTED
+      response.text = absl::StrCat(
+          "the address is not a Hawser peer port, but may be that of an admin server (",
+          absl::StripSuffix(response.text, ": "), ")");
+    }
   } else if (!response.is_grpc) {
     response.reason = CloseReason::kLinkError;
     response.text = DescribeForeign(headers);

@@ -270,6 +270,39 @@ bool ConnectsToItself(SSL_CTX* tls) {
   return SSL_is_init_finished(server.get()) == 1;
 }
 
+// A chain of certificates with its key, and TLS settings that do not use them yet.
+struct KeyedChain {
+  Owned<SSL_CTX> tls;
+  std::vector<Owned<X509>> chain;
+  Owned<EVP_PKEY> key;
+};
+
+// Returns an error unless the certificate and the key of `set` can be parsed and belong together.
+absl::StatusOr<KeyedChain> ReadChainAndKey(const CertificateSet& set) {
+  ERR_clear_error();
+  // Without working providers, valid files would look damaged.
+  if (unsigned char byte = 0; RAND_bytes(&byte, 1) != 1) {
+    return OpenSslError("provide random bytes");
+  }
+  Owned<SSL_CTX> tls = MakeContext();
+  if (tls == nullptr) return OpenSslError("set up TLS");
+  std::vector<Owned<X509>> chain = ReadCertificates(set.certificate);
+  if (chain.empty()) return NotACertificate("tls_certificate_file", set.certificate);
+  const Owned<BIO> key_bio = Open(set.key);
+  bool encrypted = false;
+  Owned<EVP_PKEY> key(PEM_read_bio_PrivateKey(key_bio.get(), nullptr, NoPassword, &encrypted));
+  ERR_clear_error();
+  if (encrypted) {
+    return Bad("tls_key_file",
+               "the key is protected by a password; remove it with openssl pkey -in OLD -out NEW");
+  }
+  if (key == nullptr) {
+    return Bad("tls_key_file", absl::StrCat("not a PEM key", ConversionHint(set.key)));
+  }
+  if (absl::Status status = CheckKey(chain, key.get()); !status.ok()) return status;
+  return KeyedChain{std::move(tls), std::move(chain), std::move(key)};
+}
+
 }  // namespace
 
 CertificateNames NamesOf(const X509* certificate) {
@@ -296,28 +329,9 @@ absl::Time NotAfter(const X509* certificate) {
 
 absl::StatusOr<CertificateFacts> CheckCertificates(const CertificateSet& set,
                                                    const TlsLimits& limits) {
-  ERR_clear_error();
-  // Without working providers, valid files would look damaged.
-  if (unsigned char byte = 0; RAND_bytes(&byte, 1) != 1) {
-    return OpenSslError("provide random bytes");
-  }
-  Owned<SSL_CTX> tls = MakeContext();
-  if (tls == nullptr) return OpenSslError("set up TLS");
-  const std::vector<Owned<X509>> chain = ReadCertificates(set.certificate);
-  if (chain.empty()) return NotACertificate("tls_certificate_file", set.certificate);
-  const Owned<BIO> key_bio = Open(set.key);
-  bool encrypted = false;
-  const Owned<EVP_PKEY> key(
-      PEM_read_bio_PrivateKey(key_bio.get(), nullptr, NoPassword, &encrypted));
-  ERR_clear_error();
-  if (encrypted) {
-    return Bad("tls_key_file",
-               "the key is protected by a password; remove it with openssl pkey -in OLD -out NEW");
-  }
-  if (key == nullptr) {
-    return Bad("tls_key_file", absl::StrCat("not a PEM key", ConversionHint(set.key)));
-  }
-  if (absl::Status status = CheckKey(chain, key.get()); !status.ok()) return status;
+  absl::StatusOr<KeyedChain> loaded = ReadChainAndKey(set);
+  if (!loaded.ok()) return loaded.status();
+  auto& [tls, chain, key] = *loaded;
   if (absl::Status status = Restrict(limits, tls.get()); !status.ok()) return status;
   if (!Use(chain, key.get(), tls.get())) {
     const char* const reason = ERR_reason_error_string(ERR_peek_last_error());
@@ -345,6 +359,17 @@ absl::StatusOr<CertificateFacts> CheckCertificates(const CertificateSet& set,
                "and RSA are known to work");
   }
   return CertificateFacts{NamesOf(chain[0].get()), NotAfter(chain[0].get()), std::move(tls)};
+}
+
+absl::Status CheckClientCertificate(const CertificateSet& set) {
+  const absl::StatusOr<KeyedChain> loaded = ReadChainAndKey(set);
+  if (!loaded.ok()) return loaded.status();
+  const std::vector<Owned<X509>> roots = ReadCertificates(set.ca);
+  if (roots.empty()) return NotACertificate("tls_ca_file", set.ca);
+  if (!Trust(roots, loaded->tls.get())) return OpenSslError("use tls_ca_file");
+  const absl::Status status = Verify(loaded->tls.get(), loaded->chain, X509_PURPOSE_SSL_CLIENT);
+  ERR_clear_error();
+  return status.ok() ? status : absl::UnauthenticatedError(status.message());
 }
 
 }  // namespace hawser

@@ -50,6 +50,12 @@ TEST(GrpcStatusTest, ErrorHasCodeAndMessage) {
   EXPECT_EQ(InterpretResponse(Trailers("16", "who?")).reason, CloseReason::kUnauthenticated);
 }
 
+TEST(GrpcStatusTest, ServerWithoutTheServiceIsNoPeerPort) {
+  EXPECT_EQ(InterpretResponse(Trailers("12", "")).text,
+            "the address is not a Hawser peer port, but may be that of an admin server "
+            "(gRPC status 12)");
+}
+
 TEST(GrpcStatusTest, ResponseOfAnotherProgramIsDescribed) {
   const struct {
     GrpcHeaders headers;
