@@ -30,6 +30,7 @@ add_executable(replicate ${sources} baselines/epoll_set.cc ${hawser_tree}/codec/
   ${hawser_tree}/tools/packaging/cmake/without_libraries/library_contestants.cc)
 target_link_libraries(replicate PRIVATE bench_support OpenSSL::SSL OpenSSL::Crypto)
 hawser_benchmark(replicate)
+target_compile_definitions(replicate PRIVATE HAWSER_VERSION="${PROJECT_VERSION}")
 # The file has its installed name. The scripts of this directory use the name that Bazel gives it.
 set_target_properties(replicate PROPERTIES OUTPUT_NAME hawser-bench)
 add_custom_command(TARGET replicate POST_BUILD VERBATIM

@@ -74,7 +74,7 @@ absl::StatusOr<std::unique_ptr<Cluster>> Cluster::Start(const ClusterPlan& plan,
   for (int i = 1; i <= workload.followers(); ++i) {
     if (absl::Status ready = cluster->SetUp(plan, i, setup, &followers); !ready.ok()) return ready;
   }
-  setup.mutable_followers()->Assign(followers.begin(), followers.end());
+  *setup.mutable_followers() = {followers.begin(), followers.end()};
   setup.set_record_directory(record_directory);
   if (absl::Status ready = cluster->SetUp(plan, 0, setup, &followers); !ready.ok()) return ready;
   return cluster;

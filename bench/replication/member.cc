@@ -106,7 +106,7 @@ int RunLeader(ControlChannel* control, const Setup& setup, const UsageMeter& met
   Send(control, ready);
   for (;;) {
     const Request request = Receive(control);
-    if (request.has_read_usage()) {
+    if (request.read_usage()) {
       SendUsage(control, meter);
     } else if (request.has_phase()) {
       Response response;
@@ -127,7 +127,7 @@ int RunFollower(ControlChannel* control, const Setup& setup, const UsageMeter& m
   *ready.mutable_host() = DescribeHost();
   Send(control, ready);
   std::thread requests([&] {
-    while (Receive(control).has_read_usage()) SendUsage(control, meter);
+    while (Receive(control).read_usage()) SendUsage(control, meter);
     side->Stop();
   });
   side->Serve();

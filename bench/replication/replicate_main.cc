@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
+#include <cstdlib>
 #include <cstring>
 #include <map>
 #include <memory>
@@ -148,7 +149,7 @@ ReplicateFlags ReadFlags() {
 
 // Prints an error and returns the exit status of the program.
 int PrintError(absl::string_view what) {
-  std::fprintf(stderr, "replicate: %s\n", absl::StrCat(what).c_str());
+  std::fprintf(stderr, "hawser-bench: %s\n", absl::StrCat(what).c_str());
   return 1;
 }
 
@@ -199,7 +200,7 @@ void Record(const ReplicateOptions& options, const Cluster& cluster, Measurement
             Results* run) {
   if (run->hosts().empty()) {
     const std::vector<Host> hosts = cluster.Hosts();
-    run->mutable_hosts()->Assign(hosts.begin(), hosts.end());
+    *run->mutable_hosts() = {hosts.begin(), hosts.end()};
     run->set_optimized(std::all_of(hosts.begin(), hosts.end(),
                                    [](const Host& host) { return host.build() == "opt"; }));
     std::fputs(FormatHeader(*run, measurement.workload()).c_str(), stdout);
@@ -301,9 +302,25 @@ std::string Isolate(const std::vector<std::string>& hosts) {
   return absl::StrCat("the loopback device, including other programs (", isolated.message(), ")");
 }
 
+// True if `text` is a positive number, with a unit of tc or without one.
+bool IsRate(const std::string& text) {
+  char* end = nullptr;
+  if (!(std::strtod(text.c_str(), &end) > 0)) return false;
+  for (const char* const prefix : {"", "k", "m", "g", "t", "ki", "mi", "gi", "ti"}) {
+    for (const char* const unit : {"bit", "bps"}) {
+      if (absl::EqualsIgnoreCase(end, absl::StrCat(prefix, unit))) return true;
+    }
+  }
+  return *end == '\0';
+}
+
 // Moves the followers behind a line with the rate `rate`, and sets the hosts in `flags`.
 absl::StatusOr<std::unique_ptr<NetPair>> MakeLine(const std::string& rate, ReplicateFlags* flags) {
   constexpr int kAttempts = 100;
+  if (!IsRate(rate)) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("'", rate, "' is not a rate such as 100mbit or 1gbit"));
+  }
   absl::StatusOr<std::unique_ptr<NetPair>> line = NetPair::Enter(
       [] { PrintError(absl::StrCat("--line: ", ServeMembers(NetPair::kThere).message())); });
   if (!line.ok()) return line;
@@ -349,6 +366,7 @@ int Replicate(const std::vector<std::string>& command) {
   run.set_benchmark("replicate");
   run.set_command(absl::StrJoin(command, " "));
   run.set_date(DateNow());
+  run.set_version(HAWSER_VERSION);
   run.set_commit(WorkTreeCommit());
   run.set_libraries(BaselineLibraryVersions());
   if (!overview) run.set_placement(PlacementName(options.placement));
@@ -372,7 +390,7 @@ int main(int argc, char** argv) {
     hawser::bench::ParseFlagsOrExit(1, argv, "");
     return hawser::bench::RunMember();
   }
-  hawser::ListFlagsInHelp(__FILE__);
+  hawser::SetHelpAndVersion("hawser-bench", __FILE__);
   const std::vector<std::string> command = hawser::bench::ParseFlagsOrExit(
       argc, argv,
       "Measures how fast a leader replicates entries to a majority over Hawser, plain TCP and "

@@ -205,7 +205,8 @@ absl::Status ParseNodeOptions(absl::string_view text, Workload* workload) {
   for (const absl::string_view option : absl::StrSplit(text, ' ', absl::SkipEmpty())) {
     const auto [name, value] = SplitOption(option);
     if (const absl::Status status = Options().Set(name, value); !status.ok()) {
-      return absl::InvalidArgumentError(absl::StrCat("--options: ", status.message()));
+      return absl::InvalidArgumentError(
+          absl::StrCat("--options: ", status.message(), "; spaces separate the options"));
     }
     workload->add_options(std::string(option));
   }
@@ -221,6 +222,12 @@ absl::Status ParseWorkloads(const ReplicateFlags& flags, const Machine& machine,
   const absl::StatusOr<std::vector<const Contestant*>> contestants =
       ParseContestants(flags, machine);
   if (!contestants.ok()) return contestants.status();
+  const auto uses_rdma = [](const Contestant* each) { return each->needs_rdma; };
+  if (flags.registered_memory &&
+      std::none_of(contestants->begin(), contestants->end(), uses_rdma)) {
+    return absl::InvalidArgumentError(
+        "--registered_memory needs the contestant hawser_rdma, and --hosts with RDMA ports");
+  }
   const absl::StatusOr<Storage> storage = ParseStorage(flags.storage);
   if (!storage.ok()) return storage.status();
   Workload workload;

@@ -91,16 +91,16 @@ std::string Legend(const Results& run) {
 }  // namespace
 
 std::string FormatHeader(const Results& run, const Workload& workload) {
-  std::string header =
-      absl::StrCat("hawser replicate: a leader and ", workload.followers(), " follower",
-                   workload.followers() == 1 ? "" : "s", ", each in its own process\n");
+  std::string header = absl::StrCat(
+      "hawser-bench ", run.version(), ": a leader and ", workload.followers(), " follower",
+      workload.followers() == 1 ? "" : "s", ", each in its own process\n");
   for (const Host& host : run.hosts()) {
     absl::StrAppend(&header, "  machine    ", host.cpu_model(), ", ", host.cores(), " cores, ",
                     host.memory(), "; ", host.os(), ", kernel ", host.kernel(), "\n  build      ",
                     host.build(), ", ", host.compiler(), "\n");
   }
   absl::StrAppend(&header, "  libraries  ", run.libraries(), "\n  date       ", run.date(),
-                  ", commit ", run.commit(), "\n");
+                  run.commit() == "unknown" ? "" : absl::StrCat(", commit ", run.commit()), "\n");
   if (!workload.has_overview()) {
     absl::StrAppend(
         &header, "  placement  ", run.placement(), ": ", PlacementDescription(run.placement()),

@@ -208,7 +208,8 @@ TEST(ReplicateOptionsTest, OptionsOfNodesAreCheckedAndPassedOn) {
   ReplicateFlags flags;
   flags.options = "rdma_slot_bytes=16384  rdma_spin_us_max=0";
   flags.registered_memory = true;
-  const absl::StatusOr<ReplicateOptions> options = ParseReplicateOptions(flags, kMachine);
+  const absl::StatusOr<ReplicateOptions> options =
+      ParseReplicateOptions(flags, {{0, 1}, /*has_rdma_port=*/true});
   ASSERT_TRUE(options.ok()) << options.status();
   EXPECT_THAT(options->workloads[0].options(),
               testing::ElementsAre("rdma_slot_bytes=16384", "rdma_spin_us_max=0"));

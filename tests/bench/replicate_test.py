@@ -326,6 +326,18 @@ class ReplicateTest(unittest.TestCase):
         self.check_refused("--turns cannot be combined", "--turns=2", "--rate=sweep")
         self.check_refused("unexpected argument 'fast'", "fast")
         self.check_refused("cannot write /no/such/directory", "--json=/no/such/directory/x.json")
+        self.check_refused("needs the contestant hawser_rdma", "--registered_memory")
+        self.check_refused("spaces separate", "--options=spin_us=1,checksums=true")
+        for rate in ("fast", "1g", "0mbit", "1 gbit"):
+            self.check_refused(f"hawser-bench: --line: '{rate}' is not a rate", f"--line={rate}")
+
+    def test_output_names_the_program_and_its_version(self):
+        done, results, _ = self.run_to_json("--entries=10", "--rounds=1", "--depth=1",
+                                            "--contestants=tcp")
+        self.assertRegex(results["version"], r"^\d+\.\d+\.\d+$")
+        for output in (done.stdout, replicate("--version").stdout):
+            self.assertIn(f"hawser-bench {results['version']}", output)
+        self.assertNotIn("commit unknown", done.stdout)
 
     def test_debug_build_is_refused(self):
         done = subprocess.run([REPLICATE, "--entries=10", "--rounds=1", "--depth=1",

@@ -19,6 +19,7 @@ def check_programs(test: unittest.TestCase, prefix: str) -> None:
         text = installed.run(["groff", "-man", "-Tascii", "-P-cbou"],
                              input=installed.run(["zcat", "--force", page]))
         test.assertRegex(text, rf"(?m)^ +{flag}\b")
+        test.assertRegex(installed.run([f"{prefix}/bin/{name}", "--version"]), rf"^{name} \d+\.\d")
     test.assertIn("--patience_seconds", installed.run([f"{prefix}/bin/hawser-kv", "--help"]))
     with tempfile.TemporaryDirectory() as directory:
         installed.run([f"{prefix}/bin/hawser-bench", "--contestants=hawser", "--entries=100",

@@ -163,7 +163,7 @@ int Main(const std::vector<std::string>& words) {
 }  // namespace hawser::kv
 
 int main(int argc, char** argv) {
-  hawser::ListFlagsInHelp(__FILE__);
+  hawser::SetHelpAndVersion("hawser-kv", __FILE__);
   absl::SetProgramUsageMessage(hawser::kv::kUsage);
   return hawser::kv::Main(hawser::ParseFlags({argv, argv + argc}, /*exit_code=*/1));
 }

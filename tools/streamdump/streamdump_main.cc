@@ -49,7 +49,7 @@ hawser::DumpResult Dump(const std::string& input) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  hawser::ListFlagsInHelp(__FILE__);
+  hawser::SetHelpAndVersion("hawser-streamdump", __FILE__);
   absl::SetProgramUsageMessage(
       "Prints a recorded stream as JSON lines, one for each message.\n\n"
       "    hawser-streamdump [--format=msgapp_v2|hawser] FILE (or - for stdin)");

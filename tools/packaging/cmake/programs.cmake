@@ -7,6 +7,7 @@ function(hawser_program target)
   add_executable(${target} ${ARGN})
   hawser_compile(${target})
   set_target_properties(${target} PROPERTIES UNITY_BUILD_MODE BATCH UNITY_BUILD_BATCH_SIZE 0)
+  target_compile_definitions(${target} PRIVATE HAWSER_VERSION="${PROJECT_VERSION}")
   target_link_libraries(${target} PRIVATE hawser ${private_absl} absl::flags absl::flags_parse
     absl::flags_usage protobuf::libprotobuf Threads::Threads)
   if(HAWSER_INSTALL)
