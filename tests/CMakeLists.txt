@@ -36,9 +36,9 @@ hawser_generate(sources hawser/ transport/link/grpc/transport.proto)
 add_library(test_support STATIC ${sources} ${hawser_tree}/bench/support/certificate_authority.cc
   ${hawser_tree}/codec/msgapp_v2.cc)
 hawser_compile(test_support)
-target_link_libraries(test_support PUBLIC hawser::raftpb ${private_absl} absl::synchronization
-  GTest::gmock OpenSSL::SSL OpenSSL::Crypto PkgConfig::HAWSER_NGHTTP2 PkgConfig::HAWSER_ZSTD
-  Threads::Threads ${CMAKE_DL_LIBS})
+target_link_libraries(test_support PUBLIC hawser::raftpb ${private_absl} absl::random_random
+  absl::synchronization GTest::gmock OpenSSL::SSL OpenSSL::Crypto PkgConfig::HAWSER_NGHTTP2
+  PkgConfig::HAWSER_ZSTD Threads::Threads ${CMAKE_DL_LIBS})
 
 # hawser_test(NAME REGEX [SOURCE...]): creates the program NAME_test from the sources and from the
 # files of `tests` that match, and removes these from `tests`.

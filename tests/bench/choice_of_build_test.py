@@ -13,6 +13,9 @@ LOG = '#!/bin/bash\necho "$(basename "$0")" "$@" >> "$HOME/log"\n'
 FAKES = {
     "tools/setup": LOG,
     "bin/cmake": LOG + 'mkdir -p out/benchmark/bench && cp bin/* out/benchmark/bench\n',
+    "bin/micromamba": LOG + 'mkdir -p out/conda/benchmark && cp -r bin out/conda/benchmark/bench\n'
+                            'echo "CMAKE_HOME_DIRECTORY:INTERNAL=$PWD" '
+                            '> out/conda/benchmark/CMakeCache.txt\n',
     "bin/bazel": LOG + 'echo "$HOME/k8-optopt/bin"\n',
     "bin/replicate": LOG,
     "bin/card_commit": LOG,
@@ -93,6 +96,15 @@ class ChoiceOfBuildTest(unittest.TestCase):
         self.assertEqual(calls[-1], "card_commit --counts")
         self.assertEqual(self.calls("--card", "--overview", code=1), [])
         self.assertEqual(self.calls("--card", "--full", code=1), [])
+
+    def test_conda_needs_neither_debian_nor_bazel(self) -> None:
+        for line, last in (("--conda", "^python3 .*/out/conda/benchmark/bench$"),
+                           ("--serve=127.0.0.2 --conda", "^replicate --serve=127.0.0.2$"),
+                           ("--conda --card", "^card_commit$")):
+            *builds, run = self.calls(*line.split())
+            self.assertEqual([call.split()[0] for call in builds], ["micromamba", "cmake", "cmake"])
+            self.assertRegex(run, last)
+        self.assertEqual(self.calls("--conda", "--full", code=1), [])
 
     def test_full_chooses_bazel_and_is_not_passed_on(self):
         self.check("--full", "setup", "bazel", passed="")

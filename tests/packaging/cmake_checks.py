@@ -33,6 +33,8 @@ class CmakeInstallation:
         self.test.assertEqual(set(), files(of_bazel, "include") - files(self.prefix, "include"))
         self.test.assertEqual({f"man1/{name}.1" for name in files(self.prefix, "bin")},
                               files(self.prefix, "share/man"))
+        self.test.assertEqual(files(of_bazel, "share/hawser"), files(self.prefix, "share/hawser"))
+        self.test.assertIn("SECURITY.md", files(self.prefix, "share/doc/hawser"))
         check_programs(self.test, self.prefix)
         self.test.assertEqual({name for name in files(of_bazel, "lib/pkgconfig")
                                if not (self.shared and "-static" in name)},

@@ -1,46 +1,58 @@
 #!/usr/bin/env python3
-"""Builds with CMake and runs ctest, with the current compiler and libraries of conda-forge."""
+"""Runs ctest and the benchmark with the current compiler and libraries of conda-forge."""
 
 import os
 import pwd
 import shutil
+import tempfile
 import unittest
 
 import installed
 
 ROOT = os.path.realpath(os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", ".."))
 CLIENT = shutil.which("micromamba") or shutil.which("mamba") or shutil.which("conda")
-PACKAGES = ("cmake", "gmock", "gtest", "gxx", "libabseil", "libnghttp2", "libprotobuf", "make",
-            "openssl", "pkg-config", "rdma-core", "xxhash", "zlib", "zstd")
+# Bazel's variables would make all cases write to the files of this test.
+ENVIRONMENT = {name: value for name, value in os.environ.items()
+               if not name.startswith(("TEST_", "XML_"))}
+
+CTEST = """
+program=conda_test
+source tools/lib/common.sh
+source tools/lib/conda.sh
+use_conda "$1/conda" gmock gtest
+cmake -S . -B "$1/build" -G Ninja -DCMAKE_BUILD_TYPE=Release -DHAWSER_TESTS=ON -DHAWSER_RDMA=ON \\
+    -DHAWSER_ADMIN=OFF
+cmake --build "$1/build" --parallel "$(nproc)"
+ctest --test-dir "$1/build" --parallel "$(nproc)" --output-on-failure --no-tests=error
+"""
 
 
 @unittest.skipUnless(CLIENT, "no conda client; install micromamba, mamba or conda")
 class CondaTest(unittest.TestCase):
 
+    def setUp(self) -> None:
+        # Other users cannot enter Bazel's directories.
+        self.scratch = self.enterContext(tempfile.TemporaryDirectory(dir="/tmp"))
+
     def test_core_passes_ctest(self) -> None:
-        scratch = installed.make_scratch()
-        self.addCleanup(shutil.rmtree, scratch)
-        conda, build = f"{scratch}/conda", f"{scratch}/build"
         # The client has its settings and its downloads in the home directory.
-        environment = {**os.environ, "HOME": pwd.getpwuid(os.getuid()).pw_dir,
-                       "PATH": f"{conda}/bin:{installed.DEBIAN_FIRST}"}
-        # Bazel's variables would make all cases write to the files of this test.
-        environment = {name: value for name, value in environment.items()
-                       if not name.startswith(("TEST_", "XML_"))}
-        jobs = str(len(os.sched_getaffinity(0)))
+        print(installed.run(["bash", "-euc", CTEST, "-", self.scratch], cwd=ROOT,
+                            env={**ENVIRONMENT, "HOME": pwd.getpwuid(os.getuid()).pw_dir}))
 
-        def run(*command: str) -> None:
-            print(installed.run(command, env=environment), flush=True)
-
-        run(CLIENT, "create", "--yes", "--prefix", conda, "--override-channels",
-            "--channel=conda-forge", *PACKAGES)
-        # The optional parts would find Debian's libraries.
-        run("cmake", "-S", ROOT, "-B", build, "-DCMAKE_BUILD_TYPE=Release", "-DHAWSER_TESTS=ON",
-            f"-DCMAKE_PREFIX_PATH={conda}", f"-DCMAKE_CXX_COMPILER={conda}/bin/c++",
-            "-DHAWSER_RDMA=ON", "-DHAWSER_ADMIN=OFF", "-DHAWSER_LIBRAFT=OFF")
-        run("cmake", "--build", build, "--parallel", jobs)
-        run("ctest", "--test-dir", build, "--parallel", jobs, "--output-on-failure",
-            "--no-tests=error")
+    def test_benchmark_runs_without_root(self) -> None:
+        tree = f"{self.scratch}/hawser"
+        shutil.copytree(ROOT, tree, symlinks=True,
+                        ignore=shutil.ignore_patterns(".git", "out", "target"))
+        user, switch = pwd.getpwuid(os.getuid()), {}
+        home = user.pw_dir
+        if user.pw_uid == 0:
+            user, home = pwd.getpwnam("nobody"), self.scratch
+            switch = {"user": user.pw_uid, "group": user.pw_gid, "extra_groups": []}
+            installed.run(["chown", "-R", user.pw_name, self.scratch])
+        output = installed.run(["tools/benchmark", "--conda"], cwd=tree, **switch,
+                               env={**ENVIRONMENT, "HOME": home, "TMPDIR": self.scratch})
+        print(output)
+        self.assertRegex(output, r"\| CPU us.*\| +[\d.]+ \| +[\d.]+ \|")
 
 
 if __name__ == "__main__":

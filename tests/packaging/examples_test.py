@@ -275,6 +275,11 @@ class ExamplesTest(unittest.TestCase):
                      "examples/member.c"):
             self.assertIn(path, files)
 
+    def test_admin_proto_compiles(self):
+        installed.run(["protoc", f"--proto_path={self.prefix}/share",
+                       f"--python_out={self.scratch}", "hawser/admin/admin.proto"])
+        self.assertTrue(os.path.exists(f"{self.scratch}/hawser/admin/admin_pb2.py"))
+
     def test_installed_files_do_not_name_build_directories(self):
         names = [os.environ.get("TEST_SRCDIR", "/nowhere"), os.path.expanduser("~") + "/",
                  "/execroot/", os.path.join(self.scratch, "first")]

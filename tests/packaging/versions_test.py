@@ -32,6 +32,12 @@ class VersionsTest(unittest.TestCase):
         self.assertIn(f"#define HAWSER_VERSION_NUMBER {major * 10000 + minor * 100 + patch}\n",
                       read("adapters/c/hawser.h"))
 
+    def test_manual_states_the_minimum_versions(self) -> None:
+        rows = re.findall(r"(?m)^(\w+) +(\S+)", read("tools/packaging/minimum_versions.txt"))
+        self.assertTrue(rows)
+        for name, version in rows:
+            self.assertIn(f"{name} {version}", read("docs/packaging.md"))
+
     def test_numbers_of_the_binary_interfaces(self) -> None:
         self.check("HAWSER_SOVERSION", "docs/packaging.md", r"`libhawser(\d+)`")
         self.check("HAWSER_C_SOVERSION", "docs/packaging.md", r"`libhawser-c([\d.]+)`")

@@ -13,6 +13,7 @@ import shutil
 import subprocess
 import tempfile
 import unittest
+from pathlib import Path
 
 import installed
 
@@ -157,6 +158,34 @@ class SourcesTest(ProjectTest):
             "hawser/transport/wire/wire.proto")
         run("g++", "-std=c++17", "-fsyntax-only", "-Itools/packaging/cmake/without_rdma", "-I.",
             f"-I{self.directory}", f"-I{self.directory}/hawser", "transport/transport.cc")
+
+
+class OldLibrariesTest(ProjectTest):
+    """Configures the build with packages that claim to be old."""
+
+    def configure(self, files: dict[str, str], *options: str) -> str:
+        for name, text in files.items():
+            path = Path(self.directory, name)
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_text(text, encoding="utf-8")
+        return run("cmake", "-S", ".", "-B", f"{self.directory}/build", "-DHAWSER_ADMIN=OFF",
+                   f"-DCMAKE_PREFIX_PATH={self.directory}", *options)
+
+    def test_each_old_library_is_named(self) -> None:
+        with self.assertRaisesRegex(AssertionError, "(?s)Abseil 20220623 .* found 20210324.*"
+                                    "zstd .* 1.3.8.*xxHash .* 0.7.3.*tools/benchmark --conda"):
+            self.configure({
+                "abslConfig.cmake": "add_library(absl::strings INTERFACE IMPORTED)",
+                "abslConfigVersion.cmake": "set(PACKAGE_VERSION 20210324)",
+                "lib/pkgconfig/libzstd.pc": "Name: zstd\nDescription: old\nVersion: 1.3.8\n",
+                "include/xxhash.h": "#define XXH_VERSION_MAJOR 0\n#define XXH_VERSION_MINOR 7\n"
+                                    "#define XXH_VERSION_RELEASE 3\n"})
+
+    def test_unsupported_libraft_is_left_out_unless_it_is_required(self) -> None:
+        files = {"lib/pkgconfig/raft.pc": "Name: raft\nDescription: old\nVersion: 0.18.1\n"}
+        self.assertRegex(self.configure(files), "without the adapter for C-Raft.* found 0.18.1")
+        with self.assertRaisesRegex(AssertionError, "HAWSER_LIBRAFT needs libraft 0.15 or 0.22"):
+            self.configure(files, "-DHAWSER_LIBRAFT=ON")
 
 
 if __name__ == "__main__":

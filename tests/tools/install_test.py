@@ -114,6 +114,10 @@ class DocumentationTest(unittest.TestCase):
             self.assertTrue(os.path.isfile(os.path.join(self.root, path)), path)
         self.assertFalse(os.path.exists(os.path.join(self.root, "examples/BUILD.bazel")))
 
+    def test_readme_links_to_the_known_vulnerabilities(self):
+        with open(os.path.join(self.root, "README.md"), encoding="utf-8") as file:
+            self.assertIn("](SECURITY.md", file.read())
+
     def test_links_lead_to_installed_files(self):
         links = 0
         for name in glob.glob(f"{self.root}/**/*.md", recursive=True):

@@ -21,6 +21,14 @@ MACHINE = {
                '*install*) echo "pmstatus:g++:50.0:Unpacking" >&3; touch "$STATE/installed";; esac',
 }
 DEBIAN = 'ID=debian\nVERSION_CODENAME=bookworm\n'
+UBUNTU = 'ID=ubuntu\nID_LIKE=debian\nVERSION_CODENAME=jammy\n'
+
+
+def apt_cache_with(package: str, installed: str, candidate: str) -> str:
+    """Returns a fake apt-cache that knows the versions of one package."""
+    return (f'[ "$*" != "policy {package}" ] || '
+            f'printf "  Installed: {installed}\\n  Candidate: {candidate}\\n"\n'
+            + MACHINE["apt-cache"])
 
 
 class SetupTest(unittest.TestCase):
@@ -45,8 +53,8 @@ class SetupTest(unittest.TestCase):
                 file.write("#!/bin/bash\n" + script + "\n")
             os.chmod(path, 0o755)
         # The real commands that tools/setup uses. It does not find any others.
-        for name in ("awk", "bash", "cat", "dirname", "fold", "grep", "mktemp", "paste", "rm",
-                     "sed", "tail", "touch", "tr"):
+        for name in ("awk", "bash", "cat", "dirname", "dpkg", "fold", "grep", "mktemp", "paste",
+                     "rm", "sed", "tail", "touch", "tr"):
             if not os.path.lexists(os.path.join(commands, name)):
                 os.symlink(os.path.join("/usr/bin", name), os.path.join(commands, name))
         for name in without:
@@ -95,6 +103,31 @@ class SetupTest(unittest.TestCase):
         output = self.assert_fails("needs root", id="echo 1000")
         self.assertIn("sudo tools/setup", output)
         self.assertEqual("", self.apt_calls())
+
+    def test_systems_that_cannot_install_get_the_command_for_conda(self):
+        self.assert_fails("tools/benchmark --conda", id="echo 1000")
+        self.assert_fails("tools/benchmark --conda", os_release="ID=rhel\n")
+
+    def test_old_version_is_named_before_anything_is_installed(self):
+        for versions, error in (
+                (("libabsl-dev", "(none)", "0~20210324.2-2"), "libabsl-dev is 20210324.2."),
+                (("libssl-dev", "1.1.1f-1", "3.0.2-1"), "needs OpenSSL 3.0 or later"),
+                (("g++", "(none)", "4:8.3.0-1"), "g++ is 8.3.0.")):
+            output = self.assert_fails(error, os_release=UBUNTU,
+                                       apt_cache=apt_cache_with(*versions))
+            self.assertIn("tools/benchmark --conda", output)
+            self.assertEqual("", self.apt_calls())
+
+    def test_old_version_is_found_on_a_system_without_package_lists(self):
+        self.assert_fails("needs Abseil", os_release=UBUNTU, apt_cache=(
+            '[ -e "$STATE/apt-get" ] || exit 0\n'
+            + apt_cache_with("libabsl-dev", "(none)", "0~20210324.2-2")))
+        self.assertNotIn(" install", self.apt_calls())
+
+    def test_derived_distribution_with_recent_versions_is_accepted(self):
+        code, output = self.run_setup(
+            os_release=UBUNTU, apt_cache=apt_cache_with("libabsl-dev", "(none)", "20220623.1-3"))
+        self.assertEqual(0, code, output)
 
     def test_missing_apt_fails(self):
         self.assert_fails("apt-get not found", without=("apt-get",))

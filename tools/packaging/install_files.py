@@ -26,6 +26,7 @@ SOURCES = os.path.dirname(os.path.dirname(HERE))
 DOCUMENTS = {
     "README.md": "", "LICENSE": "", "CHANGELOG.md": "", "docs/*.md": "", "docs/*.svg": "",
     "docs/operating/*": "operating", "examples/*": "examples",
+    "SECURITY.md": "",
 }
 
 
@@ -144,6 +145,10 @@ class Installation:
                 text = text.replace(f"@{key}@", value)
             self.write(f"{directory}/{name}", text)
 
+    def admin_protos(self) -> None:
+        for name in ("admin/admin.proto", "admin/stream.proto"):
+            self.copy(os.path.join(SOURCES, name), f"share/hawser/{name}")
+
     def documentation(self):
         installed = documents()
         for source, path in installed.items():
@@ -185,6 +190,7 @@ def install(built, prefix, libdir, destdir="", all_programs=False):
     installation.shared("libhawser_status.so", public=False)
     installation.pkg_config(os.path.normpath(prefix))
     installation.cmake()
+    installation.admin_protos()
     installation.documentation()
     installation.finish()
     return installation

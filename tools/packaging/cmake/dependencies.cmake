@@ -2,7 +2,7 @@
 # this file, and so does the package that it installs.
 #
 # Each function hawser_find_*(VARIABLE) sets VARIABLE to the Debian packages of the libraries that
-# it has not found. It sets no other variable of the caller.
+# it has not found. The only other variables that it sets are hawser_version_*.
 
 # _hawser_package(TARGET DEBIAN_PACKAGE ARGUMENT...): calls find_package unless TARGET exists.
 macro(_hawser_package target package)
@@ -56,6 +56,12 @@ function(hawser_find_transport_libraries variable)
   _hawser_package(OpenSSL::SSL libssl-dev OpenSSL)
   _hawser_module(NGHTTP2 libnghttp2-dev libnghttp2)
   _hawser_module(ZSTD libzstd-dev libzstd)
+  if(protobuf_VERSION)
+    set(Protobuf_VERSION ${protobuf_VERSION})
+  endif()
+  set(hawser_version_Abseil "${absl_VERSION}" PARENT_SCOPE)
+  set(hawser_version_protobuf "${Protobuf_VERSION}" PARENT_SCOPE)
+  set(hawser_version_OpenSSL "${OPENSSL_VERSION}" PARENT_SCOPE)
   set(${variable} "${missing}" PARENT_SCOPE)
 endfunction()
 
@@ -70,6 +76,7 @@ function(hawser_find_admin_libraries variable)
   else()
     list(APPEND missing libgrpc++-dev protobuf-compiler-grpc)
   endif()
+  set(hawser_version_gRPC "${gRPC_VERSION}" PARENT_SCOPE)
   _hawser_module(GNUTLS libgnutls28-dev gnutls)
   _hawser_module(MICROHTTPD libmicrohttpd-dev libmicrohttpd)
   _hawser_module(PROMETHEUS prometheus-cpp-dev prometheus-cpp-core)

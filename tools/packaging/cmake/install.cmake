@@ -5,6 +5,8 @@ include(GNUInstallDirs)
 get_property(libraries DIRECTORY PROPERTY hawser_libraries)
 install(TARGETS ${libraries} EXPORT hawserTargets INCLUDES DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
 install(DIRECTORY ${hawser_include}/hawser DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
+install(FILES ${admin_protos} DESTINATION ${CMAKE_INSTALL_DATADIR}/hawser/admin)
+install(FILES LICENSE SECURITY.md DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/hawser)
 
 # hawser_install_program(TARGET NAME): installs the program whose file is NAME, with its man page.
 function(hawser_install_program target name)

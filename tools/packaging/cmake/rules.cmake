@@ -13,6 +13,7 @@ function(hawser_generate variable prefix)
     add_custom_command(
       OUTPUT ${code}.cc ${code}.h
       COMMAND protobuf::protoc --proto_path=${prefix}=${hawser_tree} --cpp_out=${hawser_generated}
+              --experimental_allow_proto3_optional  # For protoc 3.12 to 3.14.
               ${prefix}${proto}
       DEPENDS ${hawser_tree}/${proto} VERBATIM)
     list(APPEND ${variable} ${code}.cc)
