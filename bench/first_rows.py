@@ -178,25 +178,28 @@ def gap(programs: Path) -> list[Row]:
                      waits["on"], waits["own"])]
 
 
-def _replicate(programs: Path, metric: str, *flags: str) -> dict[str, list[float]]:
-    """Returns a metric in each turn, for each transport."""
+def _replicate(programs: Path, metric: str, *flags: str) -> tuple[dict[str, list[float]], str]:
+    """Returns a metric in each turn for each transport, and what has limited Hawser."""
+    results = _json_of(programs / "replicate", "--progress=false", *flags)
     series: dict[str, list[float]] = {}
-    for each in _json_of(programs / "replicate", "--progress=false", *flags)["measurements"]:
+    for each in results["measurements"]:
         series.setdefault(each["workload"]["contestant"], []).append(each["metrics"][metric])
-    return series
+    return series, next(each["limited_by"] for each in results["summary"] if each.get("limited_by"))
 
 
 def rates(programs: Path) -> list[Row]:
     _need_slow_links()
-    rows = []
+    rows, limits = [], []
     for mbit, link in LINKS.items():
-        series = _replicate(programs, "entries_per_second", f"--line={mbit}mbit", "--depth=256",
-                            "--contestants=hawser_poll,tcp_short,etcd", "--seconds=0.08",
-                            "--rounds=2", "--turns=5")
+        series, limit = _replicate(programs, "entries_per_second", f"--line={mbit}mbit",
+                                   "--depth=256", "--contestants=hawser_poll,tcp_short,etcd",
+                                   "--seconds=0.08", "--rounds=2", "--turns=5")
+        limits.append(f"{limit} on {link}")
         rows += [compared(f"entries per second on {link}", words, series["hawser_poll"],
                           series[name], per_start=5)._replace(more_is_better=True)
                  for name, words in (("etcd", "etcd's formats"), ("tcp_short", "TCP with varints"))]
-    return rows
+    note = f"In Hawser's own queues, entries waited for {', and for '.join(limits)}."
+    return [rows[0]._replace(note=note), *rows[1:]]
 
 
 def orders(size: int) -> bytes:
@@ -217,9 +220,9 @@ def compression(programs: Path) -> list[Row]:
     with tempfile.NamedTemporaryFile() as records:
         records.write(orders(ORDERS_BYTES))
         records.flush()
-        series = _replicate(programs, "entries_per_second", "--line=10mbit", "--depth=64",
-                            "--contestants=hawser_stream,hawser_zstd,tcp", "--entry_bytes=512",
-                            f"--records={records.name}", "--seconds=0.5", "--rounds=5")
+        series, _ = _replicate(programs, "entries_per_second", "--line=10mbit", "--depth=64",
+                               "--contestants=hawser_stream,hawser_zstd,tcp", "--entry_bytes=512",
+                               f"--records={records.name}", "--seconds=0.5", "--rounds=5")
     return [compared("JSON entries/s on 10 Mbit/s, stream", words,
                      series["hawser_stream"], series[name])._replace(more_is_better=True)
             for name, words in (("tcp", "plain TCP"), ("hawser_zstd", "compression=on"))]
@@ -263,8 +266,8 @@ def heartbeats(programs: Path) -> list[Row]:
 
 
 def cpu_time(depth: int, programs: Path) -> list[Row]:
-    series = _replicate(programs, "cpu_seconds_per_million_entries", "--contestants=hawser,tcp",
-                        f"--depth={depth}", "--seconds=0.01", "--rounds=3", "--turns=20")
+    series, _ = _replicate(programs, "cpu_seconds_per_million_entries", "--contestants=hawser,tcp",
+                           f"--depth={depth}", "--seconds=0.01", "--rounds=3", "--turns=20")
     return [compared(f"CPU us per entry, {depth} in flight", "plain TCP",
                      series["hawser"], series["tcp"], per_start=20)]
 

@@ -112,7 +112,7 @@ def _groups(short: bool) -> Iterator[Run]:
 
 
 def _draws(raft: str, short: bool) -> Run:
-    flags = "--draws=1 --repeats=1" if short else "--draws=20 --jobs=2"
+    flags = "--draws=1 --repeats=1" if short else "--draws=10 --jobs=2"
     # The exit code 1 reports a loss, which is a result too.
     return Run(f"draws_{raft}", (raft,), 1200,
                (f"{_driver('compare.py', raft)} {flags} || test $? = 1",), keeps_text=True)

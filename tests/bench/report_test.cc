@@ -122,5 +122,18 @@ TEST(ReportTest, ProgressLineHasRoundAndResult) {
             "[  6/12] round 2/3  64 B depth 1     grpc_sync        p50 35.0 us, 1800 entries/s\n");
 }
 
+TEST(SummaryTest, LimitsAreSharesOfAllRounds) {
+  std::vector<Measurement> all = {Measured("hawser", 1, 10), Measured("hawser", 2, 10),
+                                  Measured("hawser_poll", 1, 10), Measured("tcp", 1, 10)};
+  for (Measurement& each : all) each.set_seconds(2);
+  (*all[0].mutable_waited_seconds())["network"] = 2;
+  (*all[1].mutable_waited_seconds())["window"] = 1;
+  (*all[2].mutable_waited_seconds())["window"] = 0.001;
+  const std::vector<Summary> summaries = Summarize(all);
+  EXPECT_EQ(summaries.at(0).limited_by(), "network 50 %, window 25 %");
+  EXPECT_EQ(summaries.at(1).limited_by(), "nothing");
+  EXPECT_EQ(summaries.at(2).limited_by(), "");
+}
+
 }  // namespace
 }  // namespace hawser::bench

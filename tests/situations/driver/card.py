@@ -1,5 +1,6 @@
 """Gives the members an RDMA card in shared memory (docs/benchmarking.md)."""
 
+import os
 import struct
 import tempfile
 import threading
@@ -21,8 +22,9 @@ class Card:
         """Returns the variables that give the card to a process."""
         # On a busy machine, the card often loses a comparison with TCP on the same host. With the
         # default delay, a link would get too few comparisons before the deadline of a check.
+        options = f"rdma_retry_ms_max=1000 {os.getenv('MEMBER_OPTIONS', '')}".strip()
         return {"LD_PRELOAD": str(self._library), "HAWSER_CARD": self._directory.name,
-                "MEMBER_OPTIONS": "rdma_retry_ms_max=1000"}
+                "MEMBER_OPTIONS": options}
 
     @contextmanager
     def cut(self) -> Iterator[None]:
