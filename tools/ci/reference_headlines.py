@@ -85,5 +85,6 @@ def cost(read: Read) -> str:
                  for depth in (1, 256))
     return (
         f"**Cost.** Over gRPC on a fast network, Hawser's CPU time per entry is {one} that of "
-        f"plain TCP with one entry in flight,\nand {many} that of plain TCP with 256.\n"
+        f"plain TCP if one entry is in flight.\n"
+        f"With 256 in flight, it is {many} that of plain TCP.\n"
         + caveat(load(read, FIRST)))

@@ -139,7 +139,7 @@ def _draw_caveats(raft: str, result: Stored) -> str:
     pairs, busy = re.findall(r"(\d+) pairs of runs: .* (\d+) had CPUs", result.text)[-1]
     if 4 * int(busy) <= int(pairs):
         return ""
-    return f"\nWith {raft}, CPU time may have limited {busy} of the {pairs} comparisons.\n"
+    return f"\nWith {raft}, CPU time may have limited {busy} of the {pairs} runs, with repeats.\n"
 
 
 def draws(read: Read) -> str:
