@@ -71,7 +71,7 @@ bool Keepalive::OnPong(uint64_t timestamp) {
   if (ping_sent_ns_ == 0 || timestamp != static_cast<uint64_t>(ping_sent_ns_)) return false;
   rtt_ns_ = turn_->now_ns() - ping_sent_ns_;
   ping_sent_ns_ = 0;
-  frames_->policy().OnPong(rtt_ns_, turn_->now_ns());
+  frames_->policy().OnPong(rtt_ns_);
   pongs_ = pings_sent_;
   // Running the timers now saves the wake-ups that were to check for this PONG.
   turn_->WakeAt(quiet_ ? turn_->now_ns() : next_ping_ns_);

@@ -15,7 +15,7 @@ namespace hawser {
 //
 // On the link, appends overtake snapshots. But they also share threads and disks, which no link
 // sees. The more a run costs, the shorter the next one is. Without appends there is no pause.
-// Each FrameSender has one instance. Performs no I/O and reads no clock. Loop thread only.
+// Each SendPolicy has one instance. Performs no I/O and reads no clock. Loop thread only.
 class BulkPace {
  public:
   // Returns when bulk messages may be sent, which is `now_ns` unless there is a pause. Must be

@@ -10,6 +10,8 @@ namespace {
 constexpr size_t kWindowBytesMin = 24 * 1024;
 constexpr size_t kFrameBytesMin = 8 * 1024;
 constexpr size_t kUnsentBytesMax = 2 * 1024 * 1024;
+constexpr size_t kFirstWriteBytesMax = 1024 * 1024;
+constexpr int64_t kFirstWritePathNsMax = 50 * kMs;
 constexpr int64_t kFrameNs = kMs / 4;
 // Any event loop can be this late.
 constexpr int64_t kSpareNs = 4 * kMs;
@@ -45,11 +47,12 @@ const char* SendPolicy::ModeName() const {
 void SendPolicy::OnTurn(int64_t gap_ns, int64_t now_ns) {
   if (gap_ns < gap_ns_ && now_ns < gap_expires_ns_) return;
   gap_ns_ = gap_ns;
-  gap_expires_ns_ = now_ns + kRecentNs;
+  gap_expires_ns_ = now_ns + kRecentNs + gap_ns;
 }
 
 void SendPolicy::OnPath(const Tcp& tcp, int64_t now_ns) {
   tcp_ = tcp;
+  if (now_ns >= gap_expires_ns_) gap_ns_ = 0;
   if (tcp.window_bytes != 0 && tcp.round_trip_ns != 0) {
     const auto sent_in = [&tcp](int64_t ns) {
       return std::clamp<size_t>(tcp.window_bytes * (kSpareNs + ns) / tcp.round_trip_ns,
@@ -61,6 +64,12 @@ void SendPolicy::OnPath(const Tcp& tcp, int64_t now_ns) {
     limits_.unsent_bytes = sent_in(std::max(burst_ns, gap_ns_));
     limits_.write_bytes = std::min(2 * sent_in(burst_ns), SendLimits().write_bytes);
   }
+  // Peers behind one uplink would get a large entry in alternating pieces, and all complete it
+  // late. On a long path, TCP's restart after a pause would keep heartbeats behind such a write too
+  // long.
+  const bool is_medium = tcp.round_trip_ns >= kMs && tcp.round_trip_ns <= kFirstWritePathNsMax;
+  limits_.first_write_bytes =
+      is_medium ? std::min<size_t>(tcp.window_bytes, kFirstWriteBytesMax) : 0;
   limits_.frame_bytes = limits_.write_bytes / 2;
   // The peer acknowledges only whole frames, so no window keeps a queue shorter than a frame.
   if (previous_.ns != 0 && now_ns < probe_.acked_ns + kRecentNs) {
@@ -69,18 +78,13 @@ void SendPolicy::OnPath(const Tcp& tcp, int64_t now_ns) {
   }
 }
 
-void SendPolicy::OnPong(int64_t round_trip_ns, int64_t now_ns) {
-  shortest_ns_ = std::min(shortest_ns_, round_trip_ns);
-  CheckShortest(round_trip_ns, shortest_ns_, now_ns);
-}
-
-void SendPolicy::CheckShortest(int64_t round_trip_ns, int64_t path_ns, int64_t now_ns) {
-  if (round_trip_ns > path_ns * 4 / 3) {
-    streak_.shortest_ns = std::min(streak_.shortest_ns, round_trip_ns);
-    if (++streak_.round_trips < kExpiryRoundTrips || now_ns < streak_.since_ns + kExpiryNs) return;
-    shortest_ns_ = streak_.shortest_ns;
-  }
-  streak_ = {now_ns};
+void SendPolicy::ExtendStreak(int64_t round_trip_ns, int64_t now_ns) {
+  if (streak_.round_trips++ == 0) streak_.since_ns = now_ns;
+  // TCP's round trip does not include the receiver's queue.
+  streak_.shortest_ns =
+      std::min(streak_.shortest_ns, tcp_.round_trip_ns != 0 ? tcp_.round_trip_ns : round_trip_ns);
+  if (streak_.round_trips < kExpiryRoundTrips || now_ns < streak_.since_ns + kExpiryNs) return;
+  shortest_ns_ = std::max(shortest_ns_, std::exchange(streak_, {}).shortest_ns);
 }
 
 void SendPolicy::OnBacklog(uint32_t sequence, uint64_t acked_bytes, bool commit_waits,
@@ -101,16 +105,22 @@ void SendPolicy::OnAck(uint32_t sequence, uint64_t acked_bytes, int64_t now_ns) 
   // The frame also waits for its own acknowledgement, which takes at least the shortest pause.
   const int64_t path_ns =
       std::max(shortest_ns(), mode() == Mode::kFollowsTcp ? tcp_.delivery_ns : 0);
-  const int64_t queued_ns =
-      elapsed_ns - probe_.pause_ns - probe_.shortest_pause_ns - path_ns * 4 / 3 - accepted_ns_;
+  const int64_t moving_ns = elapsed_ns - probe_.pause_ns - probe_.shortest_pause_ns;
+  const int64_t queued_ns = moving_ns - path_ns * 4 / 3 - accepted_ns_;
+  size_t& window = limits_.window_bytes;
   // TCP's slow start doubles what it sends in each round trip.
-  if (!has_seen_queue_ && queued_ns <= 0) {
-    limits_.window_bytes = std::max<size_t>(limits_.window_bytes, 3 * bytes);
-  }
+  if (!has_seen_queue_ && queued_ns <= 0) window = std::max<size_t>(window, 3 * bytes);
+  // Steps of a quarter would need many long round trips to drain such a queue.
+  if (queued_ns > 2 * kNetworkQueueNsMax)
+    window = std::clamp<size_t>(bytes, kWindowBytesMin, window);
   if (static_cast<int32_t>(sequence - probe_.sequence) < 0) return;
   probe_.sent_ns = 0;
   shortest_ns_ = std::min(shortest_ns_, elapsed_ns);
-  CheckShortest(elapsed_ns - 2 * probe_.shortest_pause_ns - accepted_ns_, path_ns, now_ns);
+  if (queued_ns > 0) {
+    ExtendStreak(moving_ns, now_ns);
+  } else {
+    streak_ = {};
+  }
   ++current_.round_trips;
   current_.bytes += static_cast<double>(bytes);
   current_.ns += elapsed_ns;

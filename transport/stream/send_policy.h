@@ -24,6 +24,7 @@ struct SendLimits {
   size_t window_bytes = 256 * 1024;  // What may be unacknowledged.
   size_t unsent_bytes = 128 * 1024;  // What the kernel may hold and not have sent.
   size_t write_bytes = 256 * 1024;   // What may be written at once.
+  size_t first_write_bytes = 0;      // If this is more, appends may write it to an idle link.
   size_t frame_bytes = 128 * 1024;
 };
 
@@ -32,7 +33,7 @@ struct SendLimits {
 // If this node's own data waits in a queue, a smaller window shortens that queue, and the rate
 // stays the same. Any other delay (other flows, jitter, a receiver that works in batches) stays the
 // same, and the rate follows the window. So the window shrinks while round trips show a queue, and
-// doubles if the rate has followed. Each rule has a scenario in send_rules_test.cc that needs it.
+// doubles if the rate has followed. send_rules_test.cc has the scenarios that need the rules.
 //
 // Each FrameChannel has one instance. Performs no I/O and reads no clock.
 class SendPolicy {
@@ -65,7 +66,7 @@ class SendPolicy {
   // Adapts the unsent bytes and the writes. Must be called regularly while messages are queued.
   void OnPath(const Tcp& tcp, int64_t now_ns);
   // Records the round trip of a PING.
-  void OnPong(int64_t round_trip_ns, int64_t now_ns);
+  void OnPong(int64_t round_trip_ns) { shortest_ns_ = std::min(shortest_ns_, round_trip_ns); }
   // Records that waiting messages have had no turn of the event loop for `gap_ns`.
   void OnTurn(int64_t gap_ns, int64_t now_ns);
   // Records that the frame `sequence` was just sent, and that more data waits behind it. Measures
@@ -105,8 +106,8 @@ class SendPolicy {
     int64_t shortest_ns = kNever;
   };
 
-  // Replaces the shortest round trip if no other has come close to `path_ns` for a long time.
-  void CheckShortest(int64_t round_trip_ns, int64_t path_ns, int64_t now_ns);
+  // Replaces the shortest round trip if no window has removed the queue for a long time.
+  void ExtendStreak(int64_t round_trip_ns, int64_t now_ns);
   // Returns true if the rate has changed with the bytes in flight since the previous measurement.
   bool RateFollows() const;
   void AdjustWindow();

@@ -104,6 +104,18 @@ TEST_F(SendingTest, UnsentBytesOfTheSystemAreLimitedOnceIfThePathStays) {
   EXPECT_EQ(links_.probe.unsent_limits, std::vector<size_t>{SendLimits().unsent_bytes});
 }
 
+// Otherwise, two followers behind one uplink both complete a large entry late.
+TEST_F(SendingTest, FirstWriteToAnIdleLinkFillsTheWindowOfTcp) {
+  links_.probe.path.congestion_window_bytes = 100000;
+  links_.probe.path.round_trip_us = 40000;
+  Open();
+  Append(1, std::string(200000, 'x'));
+  ASSERT_TRUE(Arrive(1));
+  EXPECT_GT(links_.probe.writes.at(0), 90000u);
+  EXPECT_LE(links_.probe.writes.at(0), 100000u);
+  EXPECT_LT(links_.probe.writes.at(1), 90000u);
+}
+
 TEST_F(SendingTest, WindowGrowsOnALongPathWithoutQueues) {
   cluster_.network.SetDelay(FakeAddress(2), FakeAddress(1), 20 * kMs);
   Open();

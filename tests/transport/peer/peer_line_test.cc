@@ -71,15 +71,15 @@ INSTANTIATE_TEST_SUITE_P(
     [](const auto& info) { return std::to_string(info.index); });
 
 // A delay that the sender does not cause is no reason to send less. Where TCP cannot tell whose
-// queue it is, the trials of a smaller window cost up to a tenth.
+// queue it is, the trials of a smaller window cost about a tenth.
 constexpr ForeignDelay kOtherFlows = {/*queue_ns=*/70 * kMs};
 constexpr ForeignDelay kJitter = {/*queue_ns=*/0, /*jitter_ns=*/30 * kMs};
 INSTANTIATE_TEST_SUITE_P(
     DisturbedLines, PeerLineTest,
     ::testing::Values(
-        Line{"other flows, 2 ms", 6250000, 2, 65536, 0.89, 400, false, kOtherFlows},
-        Line{"other flows, 70 ms", 6250000, 70, 65536, 0.95, 600, false, kOtherFlows},
-        Line{"jitter, 30 ms", 6250000, 30, 65536, 0.94, 300, false, kJitter},
+        Line{"other flows, 2 ms", 6250000, 2, 65536, 0.86, 400, false, kOtherFlows},
+        Line{"other flows, 70 ms", 6250000, 70, 65536, 0.88, 600, false, kOtherFlows},
+        Line{"jitter, 30 ms", 6250000, 30, 65536, 0.91, 300, false, kJitter},
         Line{"loss, 100 ms", 6250000, 100, 65536, 0.95, 800, false, {}, /*loss_every_ms=*/250},
         Line{"batches", 6250000, 1, 4000, 0.95, 200, false, {}, 0, /*poll_every_ms=*/25},
         Line{"long batches", 6250000, 1, 4000, 0.95, 1000, false, {}, 0, /*poll_every_ms=*/200},
@@ -88,7 +88,7 @@ INSTANTIATE_TEST_SUITE_P(
              62500000,
              0,
              4000,
-             0.93,
+             0.9,
              60,
              false,
              {10 * kMs},

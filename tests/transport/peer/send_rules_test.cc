@@ -57,6 +57,17 @@ TEST_F(SendRulesTest, WindowDrainsTheQueueOfASlowReceiver) {
   EXPECT_LT(Across({1, 20}).heartbeat_ms, 100);
 }
 
+TEST_F(SendRulesTest, QueueOfSecondsIsCutAtOnce) {
+  line_.mbit = 50;
+  line_.tcp->queue_ns = 150 * kMs;
+  line_.entry_bytes = 4000;
+  line_.clients = 2000;
+  line_.warm_up_s = 2;
+  line_.seconds = 20;
+  line_.change = [](LoadedLine* line) { line->handler_mbit = 4; };
+  EXPECT_LT(Across({2, 20}).heartbeat_ms, kElectionMs);
+}
+
 TEST_F(SendRulesTest, WindowAndSmallFramesKeepCommitsQuickBesideASnapshot) {
   CommitBesideSnapshot();
   const LineResult result = Across({2, 5});

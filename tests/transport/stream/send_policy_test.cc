@@ -33,7 +33,7 @@ class SendPolicyTest : public ::testing::Test {
 };
 
 TEST_F(SendPolicyTest, WindowStaysAheadOfSlowStart) {
-  policy_.OnPong(100 * kMs, now_ns_);
+  policy_.OnPong(100 * kMs);
   for (size_t bytes = 16384; bytes < 10000000; bytes *= 2) {
     EXPECT_GT(window(), bytes);
     RoundTrip(bytes, 100);
@@ -41,7 +41,7 @@ TEST_F(SendPolicyTest, WindowStaysAheadOfSlowStart) {
 }
 
 TEST_F(SendPolicyTest, OwnQueueShrinksWhileThePathStaysFull) {
-  policy_.OnPong(3 * kMs, now_ns_);
+  policy_.OnPong(3 * kMs);
   for (int i = 0; i < 10000; ++i) Saturate(3);
   for (int i = 0; i < 100; ++i) {
     Saturate(3);
@@ -51,22 +51,24 @@ TEST_F(SendPolicyTest, OwnQueueShrinksWhileThePathStaysFull) {
 }
 
 TEST_F(SendPolicyTest, DelayThatStaysDoublesTheWindow) {
-  policy_.OnPong(kMs, now_ns_);
+  policy_.OnPong(kMs);
   for (const size_t factor : {1, 2, 4, 8}) {
     RoundTrip(window(), 100);
     EXPECT_EQ(window(), SendLimits().window_bytes * 3 / 4 * factor);
   }
 }
 
-TEST_F(SendPolicyTest, ShortestRoundTripExpiresOnlyWithoutAnotherOneLikeIt) {
-  for (int i = 0; i < 200; ++i) policy_.OnPong((i % 40 == 0 ? 3 : 50) * kMs, now_ns_ += 100 * kMs);
+TEST_F(SendPolicyTest, ShortestRoundTripExpiresOnlyIfNoWindowRemovesTheDelay) {
+  policy_.OnPong(3 * kMs);
+  for (int i = 0; i < 200; ++i) policy_.OnPong(50 * kMs);
+  for (int i = 0; i < 400; ++i) RoundTrip(100000, i % 80 == 0 ? 4 : 50);
   EXPECT_EQ(policy_.shortest_ns(), 3 * kMs);
-  for (int i = 0; i < 20; ++i) policy_.OnPong(60 * kMs, now_ns_ += 100 * kMs);
-  EXPECT_EQ(policy_.shortest_ns(), 50 * kMs);
+  for (int i = 0; i < 30; ++i) RoundTrip(100000, 60);
+  EXPECT_EQ(policy_.shortest_ns(), 48 * kMs) << "without two pauses";
 }
 
 TEST_F(SendPolicyTest, AwaitedDataDoesNotPileUpAtASlowHandler) {
-  policy_.OnPong(20 * kMs, now_ns_);
+  policy_.OnPong(20 * kMs);
   policy_.OnPath({200000, 20 * kMs, 20 * kMs}, now_ns_);
   for (int i = 0; i < 200; ++i) {
     Saturate(20);
@@ -75,7 +77,7 @@ TEST_F(SendPolicyTest, AwaitedDataDoesNotPileUpAtASlowHandler) {
 }
 
 TEST_F(SendPolicyTest, WindowLeavesItsFloorWhenOtherFlowsArrive) {
-  policy_.OnPong(kMs, now_ns_);
+  policy_.OnPong(kMs);
   for (int i = 0; i < 30; ++i) {
     RoundTrip(window(), static_cast<int64_t>(window()) / 500);
   }
@@ -85,7 +87,7 @@ TEST_F(SendPolicyTest, WindowLeavesItsFloorWhenOtherFlowsArrive) {
 }
 
 TEST_F(SendPolicyTest, HandlerThatBecomesSlowDoesNotDoubleTheWindow) {
-  policy_.OnPong(kMs, now_ns_);
+  policy_.OnPong(kMs);
   RoundTrip(window(), 30);
   const size_t before = window();
   RoundTrip(window(), 500);
@@ -93,14 +95,14 @@ TEST_F(SendPolicyTest, HandlerThatBecomesSlowDoesNotDoubleTheWindow) {
 }
 
 TEST_F(SendPolicyTest, PauseOfAcknowledgementsIsNoQueue) {
-  policy_.OnPong(kMs, now_ns_);
+  policy_.OnPong(kMs);
   policy_.OnBacklog(1, 0, /*commit_waits=*/false, now_ns_);
   policy_.OnAck(1, window(), now_ns_ + 200 * kMs);
   EXPECT_GT(window(), SendLimits().window_bytes);
 }
 
 TEST_F(SendPolicyTest, OneLateAcknowledgementDoesNotHideAQueue) {
-  policy_.OnPong(kMs, now_ns_);
+  policy_.OnPong(kMs);
   policy_.OnBacklog(1, 0, /*commit_waits=*/false, now_ns_);
   policy_.OnAck(0, 0, now_ns_ += 4 * kMs);
   for (int i = 0; i < 4; ++i) policy_.OnAck(0, 0, now_ns_ += kMs);
@@ -110,7 +112,7 @@ TEST_F(SendPolicyTest, OneLateAcknowledgementDoesNotHideAQueue) {
 
 TEST_F(SendPolicyTest, ChosenDelayIsNoQueue) {
   policy_ = SendPolicy(15 * kMs);
-  policy_.OnPong(9 * kMs, now_ns_);
+  policy_.OnPong(9 * kMs);
   RoundTrip(window(), 26);
   EXPECT_GT(window(), SendLimits().window_bytes);
 }
@@ -126,12 +128,12 @@ TEST_F(SendPolicyTest, UnsentBytesOutlastAQuarterOfARoundTripOrARecentLateTurn) 
   policy_.OnTurn(50 * kMs, now_ns_);
   policy_.OnTurn(kMs, now_ns_ += 100 * kMs);
   EXPECT_EQ(unsent_bytes(400000, 40), 540000u);
-  policy_.OnTurn(kMs, now_ns_ += 500 * kMs);
+  policy_.OnTurn(kMs, now_ns_ += 600 * kMs);
   EXPECT_EQ(unsent_bytes(400000, 40), 140000u);
 }
 
 TEST_F(SendPolicyTest, FramesAreSmallOnlyWhileASlowPathHasABacklog) {
-  policy_.OnPong(kMs, now_ns_);
+  policy_.OnPong(kMs);
   for (int i = 0; i < 10; ++i) Saturate(1);
   policy_.OnPath({}, now_ns_);
   EXPECT_EQ(policy_.limits().frame_bytes, 8 * 1024u);
