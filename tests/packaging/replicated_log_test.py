@@ -113,7 +113,8 @@ class ReplicatedLogTest(unittest.TestCase):
         self.propose(1)
         self.check_logs(1, 2, 3)
         command = f"{self.inspect} --address={self.hosts[0]}"
-        self.assertIn("3 of 3", self.shell(f"timeout 60 sh -c 'until {command}; do sleep .1; done'"))
+        self.assertIn("3 of 3",
+                      self.shell(f"timeout 60 sh -c 'until {command}; do sleep .1; done'"))
 
     def test_hawserctl_names_the_cause_of_each_mistake(self) -> None:
         self.start(1)
@@ -127,7 +128,8 @@ class ReplicatedLogTest(unittest.TestCase):
             $new -addext extendedKeyUsage=clientAuth | $sign -out client.crt""")
         hawserctl = (f"hawserctl --flagfile=hawserctl.conf --address={self.hosts[0]} "
                      "--timeout_seconds=60")
-        self.assertIn("node 1", self.shell(f"{hawserctl} streams --tls_certificate_file=client.crt"))
+        self.assertIn("node 1",
+                      self.shell(f"{hawserctl} streams --tls_certificate_file=client.crt"))
         mistakes = [(f"{command} {flag}", code, cause) for flag, code, cause in (
             (f"--address={self.hosts[0]}:7201", 3, "status page"),
             ("--tls_certificate_file=expired.crt", 3, "certificate has expired"),
