@@ -124,11 +124,7 @@ def _draw_totals(result: Stored) -> list[str]:
     losses = [row["lost"] for row in result.tables[0] if row["lost"]]
     reasons = Counter(reason for cell in losses
                       for reason in re.findall(r"(?:^|\(|, )([a-z][\w ]*?) \d", cell))
-    if "lost in most runs" in result.text:
-        mostly = count("lost in most runs")
-    else:
-        shares = (re.findall(r"(\d+) of (\d+)", cell) for cell in losses)
-        mostly = str(sum(any(2 * int(lost) > int(runs) for lost, runs in each) for each in shares))
+    mostly = count("lost in most runs")
     return [f"{count('compared')} of {count('draws:')}", count("lost at least once"), mostly,
             ", ".join(f"{reason} ({number})" for reason, number in reasons.most_common()),
             f"{count('failed over Hawser')} / {count('over the stock transport;')}"]
@@ -145,9 +141,6 @@ def _draw_caveats(raft: str, result: Stored) -> str:
 def draws(read: Read) -> str:
     results = _load_all(read, "draws")
     notes = "".join(_draw_caveats(*each) for each in results.items())
-    if any("p99 ms" not in result.tables[0][0] for result in results.values()):
-        notes += ("\nThese scenarios lack full load, late senders and outages over 300 ms, and "
-                  "were not judged by p99, failed writes or their event.\n")
     return table(
         ("Raft", "scenarios compared", "lost at least once", "lost in most runs, or by a failure",
          "what was worse (scenarios)", "failed runs: Hawser / stock"),
