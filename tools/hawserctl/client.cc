@@ -136,8 +136,9 @@ std::unique_ptr<grpc::ClientContext> Client::Context() const {
 std::string Client::Cause(const grpc::Status& status) const {
   const bool needs_token = status.error_code() == grpc::StatusCode::UNAUTHENTICATED ||
                            absl::StrContains(status.error_message(), "neither this token");
-  if (needs_token && token_.empty())
+  if (needs_token && token_.empty()) {
     return absl::StrCat(status.error_message(), "; set --token_file");
+  }
   return CauseOf(status, !flags_.tls_ca_file.empty(), certificate_problem_);
 }
 

@@ -111,8 +111,9 @@ void SendPolicy::OnAck(uint32_t sequence, uint64_t acked_bytes, int64_t now_ns) 
   // TCP's slow start doubles what it sends in each round trip.
   if (!has_seen_queue_ && queued_ns <= 0) window = std::max<size_t>(window, 3 * bytes);
   // Steps of a quarter would need many long round trips to drain such a queue.
-  if (queued_ns > 2 * kNetworkQueueNsMax)
+  if (queued_ns > 2 * kNetworkQueueNsMax) {
     window = std::clamp<size_t>(bytes, kWindowBytesMin, window);
+  }
   if (static_cast<int32_t>(sequence - probe_.sequence) < 0) return;
   probe_.sent_ns = 0;
   shortest_ns_ = std::min(shortest_ns_, elapsed_ns);
