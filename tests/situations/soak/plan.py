@@ -208,6 +208,8 @@ def plan_of(raft: Raft, seed: int, earlier_is_old: bool = False) -> Plan:
         plan.options["merge_runs"] = rng.choice(raft.merge_runs)
     if raft.name == "libraft":
         plan.append_bytes = rng.choice((None, int(log_uniform(rng, 256, MIB))))
+        if plan.path_is_long:
+            plan.append_bytes = None  # A follower that catches up gets one append per round trip.
         # libraft 0.15 crashes if it takes back a change of members after a snapshot has replaced
         # the entry with the earlier ones (membershipRollback).
         plan.has_snapshots = rng.random() < 0.5
