@@ -39,7 +39,7 @@ def documents():
     """Returns {path in the source tree: path below share/doc/hawser} for files and directories."""
     found = {}
     for pattern, directory in DOCUMENTS.items():
-        if directory:
+        if directory and os.path.isdir(os.path.join(SOURCES, os.path.dirname(pattern))):
             found[os.path.dirname(pattern)] = directory
         for source in glob.glob(os.path.join(SOURCES, pattern)):
             name = os.path.basename(source)
