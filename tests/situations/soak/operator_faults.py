@@ -41,9 +41,9 @@ def drain(storm: Storm, rng: random.Random, member: Member, seconds: float) -> N
     with _peer_of(storm, rng, member) as peer:
         if peer:
             with storm.noted(member, f"drain {peer}"):
-                operator_view.change_stream(member, storm.removal, "drain", peer)
+                operator_view.change_stream(member, storm.watcher.removal, "drain", peer)
                 storm.ending.wait(seconds)
-                operator_view.change_stream(member, storm.removal, "resume", peer)
+                operator_view.change_stream(member, storm.watcher.removal, "resume", peer)
 
 
 def pin(storm: Storm, rng: random.Random, member: Member, seconds: float) -> None:
@@ -51,9 +51,9 @@ def pin(storm: Storm, rng: random.Random, member: Member, seconds: float) -> Non
     with _peer_of(storm, rng, member) as peer:
         if peer:
             with storm.noted(member, f"pin {peer} {link}", disturbs=[]):
-                operator_view.change_stream(member, storm.removal, "pin", peer, link)
+                operator_view.change_stream(member, storm.watcher.removal, "pin", peer, link)
                 storm.ending.wait(seconds)
-                operator_view.change_stream(member, storm.removal, "release", peer)
+                operator_view.change_stream(member, storm.watcher.removal, "release", peer)
 
 
 def _publish(reader: Member, members: list[Member]) -> None:
@@ -120,7 +120,7 @@ def replace_member(storm: Storm, rng: random.Random, seconds: float) -> None:
         _await_change(f"{new} to join", add)
     cluster.members.append(new)
     leaving = storm.victim(rng)
-    storm.removal.set()
+    storm.watcher.removal.set()
     with storm.claimed(leaving), storm.noted(leaving, "removal", disturbs=cluster.members):
         _await_change(f"the removal of {leaving}", lambda: change("remove", leaving.number))
         cluster.members.remove(leaving)

@@ -40,7 +40,6 @@ class Storm:
         self.note = note
         self.ending = threading.Event()
         self.link_claims: dict[Member, threading.Lock] = defaultdict(threading.Lock)
-        self.removal = threading.Event()  # Set before the first member is removed.
         self.removed: list[Member] = []
         self._claims: dict[Member, threading.Lock] = defaultdict(threading.Lock)
         self._own = own

@@ -37,6 +37,7 @@ class Watcher:
         self.fields = Fields()
         self.failure: Exception | None = None
         self.ending = threading.Event()  # Is set at a failure, too.
+        self.removal = threading.Event()  # Is set before the first member is removed.
         self.may_exit: set[Process] = set()
         self.may_fail: set[Process] = set()  # These can end with DISK_EXIT_CODE.
         self._cluster = cluster
