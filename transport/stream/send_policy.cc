@@ -8,7 +8,7 @@ namespace hawser {
 namespace {
 
 constexpr size_t kWindowBytesMin = 24 * 1024;
-constexpr size_t kFrameBytesMin = 8 * 1024;
+constexpr size_t kPieceBytesMin = 8 * 1024;  // For frames, and for the unsent bytes.
 constexpr size_t kUnsentBytesMax = 2 * 1024 * 1024;
 constexpr size_t kFirstWriteBytesMax = 1024 * 1024;
 constexpr int64_t kFirstWritePathNsMax = 50 * kMs;
@@ -21,7 +21,7 @@ constexpr int64_t kMeasuredPauses = 6;
 // A longer queue in the network endangers heartbeats.
 constexpr int64_t kNetworkQueueNsMax = 200 * kMs;
 // How long a rate and a late turn count.
-constexpr int64_t kRecentNs = 500 * kMs;
+constexpr int64_t kValidNs = 500 * kMs;
 // The window would have drained a queue of its own making in this time and these round trips.
 constexpr int64_t kExpiryNs = 5000 * kMs;
 constexpr int kExpiryRoundTrips = 32;
@@ -47,7 +47,7 @@ const char* SendPolicy::ModeName() const {
 void SendPolicy::OnTurn(int64_t gap_ns, int64_t now_ns) {
   if (gap_ns < gap_ns_ && now_ns < gap_expires_ns_) return;
   gap_ns_ = gap_ns;
-  gap_expires_ns_ = now_ns + kRecentNs + gap_ns;
+  gap_expires_ns_ = now_ns + kValidNs + gap_ns;
 }
 
 void SendPolicy::OnPath(const Tcp& tcp, int64_t now_ns) {
@@ -56,7 +56,7 @@ void SendPolicy::OnPath(const Tcp& tcp, int64_t now_ns) {
   if (tcp.window_bytes != 0 && tcp.round_trip_ns != 0) {
     const auto sent_in = [&tcp](int64_t ns) {
       return std::clamp<size_t>(tcp.window_bytes * (kSpareNs + ns) / tcp.round_trip_ns,
-                                kFrameBytesMin, kUnsentBytesMax);
+                                kPieceBytesMin, kUnsentBytesMax);
     };
     // The unsent bytes must outlast TCP's bursts and the next turn. A socket that ran dry would
     // lower TCP's window, and with it these limits.
@@ -72,9 +72,9 @@ void SendPolicy::OnPath(const Tcp& tcp, int64_t now_ns) {
       is_medium ? std::min<size_t>(tcp.window_bytes, kFirstWriteBytesMax) : 0;
   limits_.frame_bytes = limits_.write_bytes / 2;
   // The peer acknowledges only whole frames, so no window keeps a queue shorter than a frame.
-  if (previous_.ns != 0 && now_ns < probe_.acked_ns + kRecentNs) {
+  if (previous_.ns != 0 && now_ns < probe_.acked_ns + kValidNs) {
     limits_.frame_bytes = std::clamp(static_cast<size_t>(previous_.rate() * kFrameNs),
-                                     kFrameBytesMin, limits_.frame_bytes);
+                                     kPieceBytesMin, limits_.frame_bytes);
   }
 }
 
