@@ -198,7 +198,7 @@ def rates(programs: Path) -> list[Row]:
         rows += [compared(f"entries per second on {link}", words, series["hawser_poll"],
                           series[name], per_start=5)._replace(more_is_better=True)
                  for name, words in (("etcd", "etcd's formats"), ("tcp_short", "TCP with varints"))]
-    note = f"In Hawser's own queues, entries waited for {', and for '.join(limits)}."
+    note = f"What held entries back in Hawser's own queues: {'; '.join(limits)}."
     return [rows[0]._replace(note=note), *rows[1:]]
 
 
