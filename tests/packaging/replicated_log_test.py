@@ -124,18 +124,22 @@ class ReplicatedLogTest(unittest.TestCase):
             new="openssl req -new -key operator.key -subj /CN=operator"
             sign="openssl x509 -req -CA ca.crt -CAkey ca.key -copy_extensions copy"
             $new -x509 -out foreign.crt
+            openssl x509 -in ca.crt -addtrust serverAuth -out trusted.crt
+            (cat ca.crt; head -n 4 foreign.crt) > cut.crt
             $new | $sign -days -1 -out expired.crt
             $new -addext extendedKeyUsage=clientAuth | $sign -out client.crt""")
         hawserctl = (f"hawserctl --flagfile=hawserctl.conf --address={self.hosts[0]} "
                      "--timeout_seconds=60")
         self.assertIn("node 1",
                       self.shell(f"{hawserctl} streams --tls_certificate_file=client.crt"))
+        for name in ("trusted.crt", "cut.crt"):  # gRPC reads these, although a node does not.
+            self.assertIn("node 1", self.shell(f"{hawserctl} streams --tls_ca_file={name}"))
         mistakes = [(f"{command} {flag}", code, cause) for flag, code, cause in (
             (f"--address={self.hosts[0]}:7201", 3, "status page"),
             ("--tls_certificate_file=expired.crt", 3, "certificate has expired"),
             ("--tls_certificate_file=foreign.crt", 3, "cannot be verified with tls_ca_file"),
-            ("--tls_key_file=node1.key", 2, "hawserctl: tls_key_file: the key does not match"),
-            ("--tls_key_file=ca.crt", 2, "hawserctl: tls_key_file: not a PEM key"),
+            ("--tls_key_file=node1.key", 3, "tls_key_file: the key does not match"),
+            ("--tls_key_file=ca.crt", 3, "tls_key_file: not a PEM key"),
         ) for command in ("streams", "cluster")]
         for arguments, code, cause in (*mistakes, ("drain 2", 4, "set --token_file")):
             with self.subTest(arguments), self.assertRaisesRegex(

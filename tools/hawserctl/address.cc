@@ -80,6 +80,9 @@ std::string CauseOf(const grpc::Status& status, bool tls, absl::string_view cert
     return "nothing has arrived within --timeout_seconds";
   }
   std::string message = status.error_message();
+  if (!certificate_problem.empty() && absl::StrContains(message, "create security handshaker")) {
+    return std::string(certificate_problem);
+  }
   for (const Cause& cause : kCauses) {
     if (absl::StrContains(message, cause.words)) return cause.text;
   }

@@ -52,8 +52,8 @@ class NameVerifier : public tls::ExternalCertificateVerifier {
   const std::string name_;
 };
 
-// Returns the credentials of `flags`. Sets `certificate_problem` if the CA does not verify the
-// client's certificate. That is no error yet, because the server can trust further CAs.
+// Returns the credentials of `flags`. Sets `certificate_problem` if a node would refuse the files.
+// That is no error yet, because gRPC reads more formats, and the server can trust further CAs.
 absl::StatusOr<std::shared_ptr<grpc::ChannelCredentials>> Credentials(
     const ToolFlags& flags, std::string* certificate_problem) {
   const std::string* const needed[] = {&flags.tls_ca_file, &flags.tls_certificate_file,
@@ -72,7 +72,6 @@ absl::StatusOr<std::shared_ptr<grpc::ChannelCredentials>> Credentials(
     pem[i] = *std::move(text);
   }
   const absl::Status checked = CheckClientCertificate({pem[1], pem[2], pem[0]});
-  if (!checked.ok() && !absl::IsUnauthenticated(checked)) return checked;
   *certificate_problem = std::string(checked.message());
   tls::TlsChannelCredentialsOptions options;
   options.set_certificate_provider(std::make_shared<tls::StaticDataCertificateProvider>(

@@ -188,9 +188,6 @@ int RunHealth(const ToolFlags& flags, Arguments arguments) {
 
 int RunCluster(const ToolFlags& flags, Arguments arguments) {
   if (!arguments.empty()) return Complain(kExitUsage, "cluster takes no arguments");
-  if (const absl::Status status = Client::Create(flags).status(); !status.ok()) {
-    return Complain(kExitUsage, status.message());
-  }
   ClusterSurvey survey(flags);
   if (!survey.Run()) return kExitUnreachable;
   if (survey.cluster_ids().size() > 1) {

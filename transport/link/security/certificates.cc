@@ -367,9 +367,9 @@ absl::Status CheckClientCertificate(const CertificateSet& set) {
   const std::vector<Owned<X509>> roots = ReadCertificates(set.ca);
   if (roots.empty()) return NotACertificate("tls_ca_file", set.ca);
   if (!Trust(roots, loaded->tls.get())) return OpenSslError("use tls_ca_file");
-  const absl::Status status = Verify(loaded->tls.get(), loaded->chain, X509_PURPOSE_SSL_CLIENT);
+  absl::Status status = Verify(loaded->tls.get(), loaded->chain, X509_PURPOSE_SSL_CLIENT);
   ERR_clear_error();
-  return status.ok() ? status : absl::UnauthenticatedError(status.message());
+  return status;
 }
 
 }  // namespace hawser

@@ -47,8 +47,7 @@ struct CertificateFacts {
 absl::StatusOr<CertificateFacts> CheckCertificates(const CertificateSet& set,
                                                    const TlsLimits& limits = {});
 
-// Checks the files of a client. Returns Unauthenticated if they are usable, but the CA does not
-// verify the certificate now, and otherwise errors like those of CheckCertificates.
+// Checks the files of a client. Returns errors like those of CheckCertificates.
 absl::Status CheckClientCertificate(const CertificateSet& set);
 
 // Returns the URIs and DNS names among the subject alternative names of an OpenSSL certificate.
