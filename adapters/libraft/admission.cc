@@ -197,7 +197,7 @@ void Admission::OnRead(Handshake* handshake, ssize_t bytes) {
   if (bytes < 0) {
     return End(handshake,
                "the server has closed the connection; unless it is stopping, check that it uses "
-               "Hawser, admits this server, and can connect to it");
+               "Hawser, that both servers admit each other, and that it can connect to this one");
   }
   const Greeting& received = handshake->received;
   Greeting& sent = handshake->sent;

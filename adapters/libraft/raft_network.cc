@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "adapters/libraft/follower_progress.h"
 #include "adapters/libraft/large_entry.h"
@@ -118,9 +119,13 @@ absl::StatusOr<std::unique_ptr<Transport>> CreateTransport(const Options& option
   Options advertising = options;
   if (options.advertised_addresses.empty()) advertising.advertised_addresses = {address};
   auto transport = Transport::Create(advertising, handler);
-  // libraft allows addresses that no peer can dial, such as one with port 0.
-  if (absl::IsInvalidArgument(transport.status())) return Transport::Create(options, handler);
-  return transport;
+  // libraft allows addresses that no peer can dial, such as one with port 0. The application's
+  // transport must be able to dial every server.
+  if (!absl::IsInvalidArgument(transport.status()) ||
+      absl::StartsWith(address, kAppAddressPrefix)) {
+    return transport;
+  }
+  return Transport::Create(options, handler);
 }
 
 }  // namespace

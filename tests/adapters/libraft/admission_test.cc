@@ -292,5 +292,18 @@ TEST_F(SharedPortTest, LateTransportAndSecondPortAreRefused) {
   CloseRaftIo(&io);
 }
 
+TEST_F(SharedPortTest, OwnAddressThatNoPeerCanUseIsRefused) {
+  RaftNode* const node = StartAlone();
+  for (const std::string& address : {std::string("a,b"), std::string(300, 'a')}) {
+    raft_io io;
+    raft_uv_transport unused{};
+    ASSERT_EQ(InitRaftIo(&io, loop_.get(), node->directory().c_str(), settings_.io), 0);
+    EXPECT_EQ(hawser_raft_io_set_transport(&io, &unused), 0);
+    EXPECT_EQ(io.init(&io, 2, address.c_str()), RAFT_INVALID);
+    EXPECT_TRUE(absl::StrContains(io.errmsg, "without commas")) << io.errmsg;
+    CloseRaftIo(&io);
+  }
+}
+
 }  // namespace
 }  // namespace hawser::libraft

@@ -48,10 +48,11 @@ absl::Status CheckAppAddress(const std::string& address) {
   if (is_text && address != kAppAddressPrefix && address.find(',') == std::string::npos) {
     return absl::OkStatus();
   }
-  return absl::InvalidArgumentError(
-      absl::StrCat("address \"", CleanText(address), "\": after ", kAppAddressPrefix,
-                   ", use text without commas and control characters, and at most ", kBytesMax,
-                   " bytes in all"));
+  constexpr size_t kShownBytesMax = 100;  // libraft keeps only the start of a message.
+  return absl::InvalidArgumentError(absl::StrCat(
+      "address \"", CleanText(address, kShownBytesMax), "\": after ", kAppAddressPrefix,
+      ", use text without commas and control characters, and at most ", kBytesMax,
+      " bytes in all"));
 }
 
 // Returns the addresses in listen_address, at least one.
