@@ -57,7 +57,8 @@ TEST_F(SendRulesTest, WindowDrainsTheQueueOfASlowReceiver) {
   EXPECT_LT(Across({1, 20}).heartbeat_ms, 100);
 }
 
-TEST_F(SendRulesTest, QueueOfSecondsIsCutAtOnce) {
+// What is in flight when the receiver slows down still delays some heartbeats by seconds.
+TEST_F(SendRulesTest, QueueOfSecondsAtTheReceiverIsNotRefilled) {
   line_.mbit = 50;
   line_.tcp->queue_ns = 150 * kMs;
   line_.entry_bytes = 4000;
@@ -93,6 +94,16 @@ TEST_F(SendRulesTest, VeryLongQueueIsNotLeftToTcp) {
   line_.mbit = 6;
   line_.tcp->queue_ns = 3000 * kMs;
   EXPECT_LT(Across({5, 20}).silence_ms, kElectionMs);
+}
+
+TEST_F(SendRulesTest, VeryLongQueueOfAnotherFlowDoesNotCutTheWindow) {
+  line_.mbit = 10;
+  line_.round_trip_ms = 20;
+  line_.tcp->other_flows = 1;
+  line_.tcp->queue_ns = 800 * kMs;
+  line_.warm_up_s = 8;
+  line_.seconds = 50;
+  EXPECT_GT(Measure(line_).entry_share, 0.08);
 }
 
 // --- When the window grows ---
