@@ -181,6 +181,10 @@ class OldLibrariesTest(ProjectTest):
                 "include/xxhash.h": "#define XXH_VERSION_MAJOR 0\n#define XXH_VERSION_MINOR 7\n"
                                     "#define XXH_VERSION_RELEASE 3\n"})
 
+    def test_untested_library_is_accepted(self) -> None:
+        files = {"lib/pkgconfig/libnghttp2.pc": "Name: nghttp2\nDescription: old\nVersion: 1.40\n"}
+        self.assertRegex(self.configure(files), "not tested with nghttp2 below")
+
     def test_unsupported_libraft_is_left_out_unless_it_is_required(self) -> None:
         files = {"lib/pkgconfig/raft.pc": "Name: raft\nDescription: old\nVersion: 0.18.1\n"}
         self.assertRegex(self.configure(files), "without the adapter for C-Raft.* found 0.18.1")
