@@ -110,10 +110,8 @@ void SendPolicy::OnAck(uint32_t sequence, uint64_t acked_bytes, int64_t now_ns) 
   size_t& window = limits_.window_bytes;
   // TCP's slow start doubles what it sends in each round trip.
   if (!has_seen_queue_ && queued_ns <= 0) window = std::max<size_t>(window, 3 * bytes);
-  // Steps of a quarter would need many long round trips to drain such a queue at the receiver.
-  // The network's queue can be that of another flow.
-  const int64_t network_ns = mode() == Mode::kFollowsTcp ? 0 : tcp_.delivery_ns;
-  if (queued_ns - network_ns > 2 * kNetworkQueueNsMax) {
+  // Steps of a quarter would need many long round trips to drain such a queue.
+  if (queued_ns > 2 * kNetworkQueueNsMax) {
     window = std::clamp<size_t>(bytes, kWindowBytesMin, window);
   }
   if (static_cast<int32_t>(sequence - probe_.sequence) < 0) return;

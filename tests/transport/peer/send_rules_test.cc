@@ -96,14 +96,14 @@ TEST_F(SendRulesTest, VeryLongQueueIsNotLeftToTcp) {
   EXPECT_LT(Across({5, 20}).silence_ms, kElectionMs);
 }
 
-TEST_F(SendRulesTest, VeryLongQueueOfAnotherFlowDoesNotCutTheWindow) {
-  line_.mbit = 10;
-  line_.round_trip_ms = 20;
-  line_.tcp->other_flows = 1;
+TEST_F(SendRulesTest, VeryLongQueueIsCutBeforeThePathSlowsDown) {
+  line_.mbit = 50;
+  line_.round_trip_ms = 40;
   line_.tcp->queue_ns = 800 * kMs;
-  line_.warm_up_s = 8;
-  line_.seconds = 50;
-  EXPECT_GT(Measure(line_).entry_share, 0.08);
+  line_.warm_up_s = 7;
+  line_.seconds = 15;
+  line_.change = [](LoadedLine* line) { line->mbit = 5; };
+  EXPECT_LT(Measure(line_).silence_ms, 2 * kElectionMs);
 }
 
 // --- When the window grows ---
