@@ -49,8 +49,8 @@ make_sysroot() {
   rm -rf "$work/apt"
 }
 
-# run_program PROGRAM [GTEST_FLAG...]: prints the log of a program that fails. ctest would start QEMU
-# for each case, which takes longer than the cases themselves.
+# run_program PROGRAM [GTEST_FLAG...]: prints the log of a program that fails. ctest would start
+# QEMU for each case, which takes longer than the cases themselves.
 run_program() {
   if TEST_TMPDIR=$1.tmp timeout 1500 qemu-aarch64 "$@" > "$1.log" 2>&1; then
     echo "${1##*/}: $(grep -aF '[  PASSED  ]' "$1.log")"
