@@ -9,9 +9,11 @@ from pathlib import Path
 from unittest import mock
 
 from soak import groups
+from soak.clients import WRITERS
 from soak.commands import Commands, Read, recorded_as
 from soak.fields import Fields
 from soak.plan import COMMAND_BYTES_MAX, ROTATION, plan_of
+from soak.progress import OUTAGE_S
 from soak.rafts import RAFTS
 from soak.snapshot_waits import BEGIN, END, USELESS_OFFERS, SnapshotWaits
 from waiting import Broken, NotYet
@@ -116,6 +118,12 @@ class PlanTest(unittest.TestCase):
             for name in ("card", "tls", "path", "path_is_long"):
                 self.assertTrue(any(getattr(plan, name) for plan in plans), name)
             self.assertTrue(any("memory_bytes_max" in plan.options for plan in plans))
+
+    def test_pace_lets_the_commands_of_all_writers_through_in_time(self) -> None:
+        for plan in (plan_of(RAFTS["openraft"], seed) for seed in range(200)):
+            if pace := plan.options.get("content_bytes_per_s_max"):
+                waiting_bytes = WRITERS * plan.command_bytes_max() * (plan.members - 1)
+                self.assertLess(waiting_bytes / pace, OUTAGE_S / 2, plan)
 
     def test_only_clients_of_libraft_pause_for_two_round_trips(self) -> None:
         for name, raft in RAFTS.items():

@@ -17,6 +17,9 @@ KIB, MIB = 1 << 10, 1 << 20
 COMMAND_BYTES_MAX = 5 * MIB
 PATH_COMMAND_BYTES_MAX = 256 * KIB
 OLD_COMMAND_BYTES_MAX = 16 * KIB
+# After an outage on a long path, plain TCP needs over 10 s for 8 MiB. Writes wait that long if the
+# majority needs the receiver.
+LONG_PATH_SNAPSHOT_MIB_MAX = 3
 # How far a size can be from its power of two. Headers move the thresholds of the code that far.
 DISTANCE_MAX = 300
 LOAD_S = 1  # Between two pauses, with Raft.needs_pauses.
@@ -25,7 +28,7 @@ LOAD_S = 1  # Between two pauses, with Raft.needs_pauses.
 SMALL_LIMITS = {
     "append_queue_messages_max": (4, 32),
     "codec_groups_max": (1,),
-    "content_bytes_per_s_max": (4 * MIB,),
+    "content_bytes_per_s_max": (4 * MIB,),  # For each follower.
     "grpc_frame_bytes_max": (8 * KIB, 32 * KIB),
     "leased_bytes_max": (64 * KIB, MIB),
     "memory_bytes_max": (16 * MIB,),
@@ -104,6 +107,9 @@ class Plan:
             return OLD_COMMAND_BYTES_MAX
         return PATH_COMMAND_BYTES_MAX if self.path else COMMAND_BYTES_MAX
 
+    def snapshot_mib(self, usual: int) -> int:
+        return min(usual, LONG_PATH_SNAPSHOT_MIB_MAX) if self.path_is_long else usual
+
     def read_requests(self, transport: str) -> list[str]:
         has_lease = self.lease and (transport == "hawser" or self.raft.lease == "raft")
         return ["length"] * self.raft.has_reads + ["leased_length"] * has_lease
@@ -127,9 +133,11 @@ class Plan:
         return max(self.raft.bytes_min, size - size % self.raft.bytes_step)
 
 
-def _small_limits(rng: random.Random) -> dict[str, object]:
-    limits: dict[str, object] = {name: rng.choice(values) for name, values in SMALL_LIMITS.items()
-                                 if rng.random() < 0.5}
+def _small_limits(rng: random.Random, followers: int) -> dict[str, int]:
+    limits = {name: rng.choice(values) for name, values in SMALL_LIMITS.items()
+              if rng.random() < 0.5}
+    if "content_bytes_per_s_max" in limits:
+        limits["content_bytes_per_s_max"] *= followers
     if "message_bytes_max" in limits:
         limits["append_queue_bytes_max"] = limits["message_bytes_max"]
     return limits
@@ -169,7 +177,7 @@ def _choose_limits(plan: Plan) -> None:
     rng, is_due = plan.generator("limits"), plan.seed % ROTATION == 2
     if plan.old_release or not (is_due or rng.random() < 0.25):
         return
-    plan.options.update(_small_limits(rng))
+    plan.options.update(_small_limits(rng, plan.members - 1))
     if plan.path:
         # One retransmission overflows so short a queue, which no stock transport has.
         plan.options.pop("append_queue_messages_max", None)

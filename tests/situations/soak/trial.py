@@ -200,7 +200,7 @@ class Trial:
                 self._note(f"{watcher.leader}: snapshot for the waiting {names}")
                 print(f"    {self.plan.raft.name} needs a new snapshot for {names}", flush=True)
                 with suppress(NotYet):
-                    watcher.leader.request("snapshot", faults.SNAPSHOT_MIB)
+                    watcher.leader.request("snapshot", self.plan.snapshot_mib(faults.SNAPSHOT_MIB))
 
     def _check_leaks(self, at_first: leaks.Resources) -> None:
         self._note("looking for leaks")
