@@ -154,6 +154,8 @@ def _choose_path(plan: Plan) -> None:
     plan.path = Shape(round_trip_ms, mbit, queue_ms=max(round_trip_ms, 10),
                       jitter_ms=jitter_ms if trouble == "jitter" else 0,
                       loss=loss if trouble == "loss" else 0)
+    if is_long and trouble != "jitter" and plan.has_lease_of_adapter:
+        plan.lease = False  # Over any transport, an append outlasts the lease (docs/nuraft.md).
 
 
 def _choose_network(plan: Plan) -> None:

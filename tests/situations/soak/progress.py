@@ -9,8 +9,8 @@ from waiting import Stalled
 
 OUTAGE_S = 10
 LAG_S = 10
-# etcd and hashicorp/raft look for the end of a follower's valid log entry by entry, and send a
-# whole append for each step.
+# etcd, hashicorp/raft and NuRaft look for the end of a follower's valid log entry by entry, and
+# send a whole append for each step.
 CATCH_UP_S = 150
 # Heartbeats alone do not add up to this amount while a follower stands still.
 ADVANCE_BYTES = 1 << 20
