@@ -125,6 +125,13 @@ class PlanTest(unittest.TestCase):
                 waiting_bytes = WRITERS * plan.command_bytes_max() * (plan.members - 1)
                 self.assertLess(waiting_bytes / pace, OUTAGE_S / 2, plan)
 
+    def test_nuraft_has_a_lease_or_large_commands_on_each_kind_of_long_path(self) -> None:
+        plans = [plan_of(RAFTS["nuraft"], seed) for seed in range(1, 600, ROTATION)]
+        for plan in plans:
+            self.assertEqual(plan.lease, plan.command_bytes_max() < 1024)
+        kinds = {(plan.lease, plan.competing_flow, plan.path.loss) for plan in plans}
+        self.assertEqual(len(kinds), 6)
+
     def test_only_clients_of_libraft_pause_for_two_round_trips(self) -> None:
         for name, raft in RAFTS.items():
             plan = plan_of(raft, 1)

@@ -17,6 +17,8 @@ KIB, MIB = 1 << 10, 1 << 20
 COMMAND_BYTES_MAX = 5 * MIB
 PATH_COMMAND_BYTES_MAX = 256 * KIB
 OLD_COMMAND_BYTES_MAX = 16 * KIB
+# An append of NuRaft has up to 100 commands, and must arrive within the lease (docs/nuraft.md).
+LONG_PATH_LEASE_COMMAND_BYTES_MAX = 512
 # After an outage on a long path, plain TCP needs over 10 s for 8 MiB. Writes wait that long if the
 # majority needs the receiver.
 LONG_PATH_SNAPSHOT_MIB_MAX = 3
@@ -105,6 +107,8 @@ class Plan:
     def command_bytes_max(self) -> int:
         if self.old_release:
             return OLD_COMMAND_BYTES_MAX
+        if self.path_is_long and self.has_lease_of_adapter:
+            return LONG_PATH_LEASE_COMMAND_BYTES_MAX
         return PATH_COMMAND_BYTES_MAX if self.path else COMMAND_BYTES_MAX
 
     def snapshot_mib(self, usual: int) -> int:
@@ -154,8 +158,10 @@ def _choose_path(plan: Plan) -> None:
     plan.path = Shape(round_trip_ms, mbit, queue_ms=max(round_trip_ms, 10),
                       jitter_ms=jitter_ms if trouble == "jitter" else 0,
                       loss=loss if trouble == "loss" else 0)
-    if is_long and trouble != "jitter" and plan.has_lease_of_adapter:
-        plan.lease = False  # Over any transport, an append outlasts the lease (docs/nuraft.md).
+    if is_long and plan.has_lease_of_adapter:
+        plan.lease = rng.random() < 0.5  # Otherwise, the cluster gets large commands.
+        if plan.lease:
+            plan.election_ms = plan.raft.election_ms[-1]
 
 
 def _choose_network(plan: Plan) -> None:
