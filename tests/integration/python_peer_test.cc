@@ -67,7 +67,7 @@ class PythonPeerTest : public ::testing::TestWithParam<Role> {
     options.cluster_id = "test";
     // The interpreter is slow on a busy machine. After a fifth of this time, the node would open a
     // second connection, which the script does not support.
-    options.peer_silent_ms = 60000;
+    options.peer_silent_ms = 600000;
     options.tuning.redial_delay_ms_max = 100;
     std::string arguments = GetParam().serves ? " --serve" : "";
     if (GetParam().tls) {
