@@ -219,6 +219,13 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
     });
   }
 
+  // True if a follower has rejected its leader's append for its place in the log. Its other reasons
+  // come with a context.
+  static bool IsMismatch(const ::nuraft::req_msg& append, const ::nuraft::resp_msg& response) {
+    return !response.get_accepted() && response.get_term() == append.get_term() &&
+           response.get_ctx() == nullptr;
+  }
+
   // Returns NuRaft's response, or null if it refuses the request.
   static Response Process(const NuRaftReplica& replica, const OpenRequest& open) {
     ::nuraft::raft_server::req_ext_params parameters;
@@ -232,6 +239,9 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
     const bool may_accept = replica.voter->BeforeResponse(*open.request);
     if (open.append_number == 0) return response;
     replica.forwards->OnAppend(*open.request, response->get_accepted());
+    // NuRaft lets the timer run while the leader searches for the last common entry. If that takes
+    // longer than a timeout, each election begins the search again.
+    if (IsMismatch(*open.request, *response)) replica.server->restart_election_timer();
     return may_accept || !response->get_accepted() ? response : nullptr;
   }
 

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -86,6 +87,7 @@ class NuRaftFastElectionTest : public testing::Test {
       server->set_priority(priorities_[server->get_id() - 1]);
       server->set_learner(server->get_id() == learner_);
     }
+    prepare_(state.get());
     return state;
   }
 
@@ -133,6 +135,7 @@ class NuRaftFastElectionTest : public testing::Test {
   // One for each server. With two possible successors, a stall of the machine could split the
   // votes.
   std::vector<int> priorities_ = {1, 1, 0};
+  std::function<void(MemoryState*)> prepare_ = [](MemoryState*) {};
   int learner_ = 0;
   int groups_ = 1;
   bool uses_manager_ = false;
