@@ -141,7 +141,7 @@ class NuRaftLargeRequests {
     const std::shared_ptr<Arrival> arrival = weak.lock();
     if (arrival == nullptr || arrival->stage == Stage::kEnded) return;
     if (arrival->has_moved.exchange(false) || arrival->stage == Stage::kDecoding) {
-      servers_.OnProgress(arrival->header.group, arrival->from, arrival->header.term);
+      servers_.OnProgress(arrival->header.group, arrival->header.term);
     }
     ::nuraft::ptr<::nuraft::delayed_task> next =
         std::make_shared<NuRaftTask>([this, weak, interval_ms] { Watch(weak, interval_ms); });

@@ -105,13 +105,14 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
               {std::move(request), std::move(responder), false, /*term=*/0, std::move(share)});
     });
   }
-  // Restarts the election timer of `server` if `from` is its leader in `term`.
-  void OnProgress(const ::nuraft::ptr<::nuraft::raft_server>& server, NodeId from, uint64_t term) {
+  // Restarts the election timer of `server` if it is in `term`. It may not know its leader yet, but
+  // no other server sends entries with that term: forwarded ones have the term 0.
+  void OnProgress(const ::nuraft::ptr<::nuraft::raft_server>& server, uint64_t term) {
     OneThread* const thread = ThreadFor(::nuraft::append_entries_request);
     if (!Start(thread) || progress_waits_.exchange(true)) return;
-    Enqueue(thread, [this, server, from, term] {
+    Enqueue(thread, [this, server, term] {
       progress_waits_ = false;
-      if (server->get_term() != term || NuRaftNode(server->get_leader()) != from) return;
+      if (term == 0 || server->get_term() != term) return;
       Try([&] { server->restart_election_timer(); });
     });
   }

@@ -189,11 +189,10 @@ class NuRaftServers {
     member.requests->OnLargeRequest(member, from, std::move(request), metadata, std::move(share),
                                     std::move(responder));
   }
-  // Notes that more of a request has arrived that `from` has sent in `term`. Must precede
-  // FinishRequests.
-  void OnProgress(GroupId group, NodeId from, uint64_t term) {
+  // Notes that more of a request has arrived that was sent in `term`. Must precede FinishRequests.
+  void OnProgress(GroupId group, uint64_t term) {
     const Member member = Find(group);
-    if (member.server != nullptr) member.requests->OnProgress(member.server, from, term);
+    if (member.server != nullptr) member.requests->OnProgress(member.server, term);
   }
   // Must be called when the connection to `node` is closed.
   void OnClosed(NodeId node) {

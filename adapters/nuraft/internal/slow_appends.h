@@ -47,12 +47,12 @@ class NuRaftSlowAppends {
     options.log_slow_calls = false;
     return transport->RegisterEndpoint(
         kNuRaftSlowAppendEndpoint,
-        [this](const Caller& caller, absl::string_view request, Lease, CallResponder responder) {
+        [this](const Caller&, absl::string_view request, Lease, CallResponder responder) {
           const std::optional<NuRaftContentHeader> header = NuRaftContentHeader::Decode(request);
           if (!header.has_value()) {
             return std::move(responder).Fail(CallStatus::kServerError, "the request is malformed");
           }
-          servers_.OnProgress(header->group, caller.node, header->term);
+          servers_.OnProgress(header->group, header->term);
           std::move(responder).Reply(absl::string_view());
         },
         options);

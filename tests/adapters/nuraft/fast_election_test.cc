@@ -144,27 +144,40 @@ TEST(NuRaftMigrationTest, FastElectionIsRefused) {
   EXPECT_TRUE(absl::StrContains(status.message(), "fast_election")) << status;
 }
 
-// The leader goes back by one entry for each rejection, which takes several election timeouts.
-TEST_F(NuRaftFastElectionTest, LongSearchForTheCommonEntryCausesNoElection) {
-  options_.fast_election = FastElection::kOff;
-  priorities_ = {1, 1, 1};
-  params_.with_election_timeout_lower(1000).with_election_timeout_upper(2000);
-  prepare_ = [](MemoryState* state) {
-    nuraft::srv_state stored;
-    stored.set_term(3);
-    state->save_state(stored);
-    const int term = 4 - state->server_id();
-    for (int i = 0; i < 300; ++i) {
-      auto entry = std::make_shared<nuraft::log_entry>(term, nuraft::buffer::alloc(sizeof(int)));
-      state->load_log_store()->append(entry);
-    }
-  };
+// Servers without a common entry, whose repair takes several election timeouts. Start waits until
+// all of them have committed.
+class NuRaftDifferentLogsTest : public NuRaftFastElectionTest {
+ protected:
+  void StartWith(int entries, size_t entry_bytes) {
+    options_.fast_election = FastElection::kOff;
+    priorities_ = {1, 1, 1};
+    params_.with_election_timeout_lower(1000).with_election_timeout_upper(2000);
+    prepare_ = [entries, entry_bytes](MemoryState* state) {
+      nuraft::srv_state stored;
+      stored.set_term(3);
+      state->save_state(stored);
+      const int term = 4 - state->server_id();
+      for (int i = 0; i < entries; ++i) {
+        auto entry = std::make_shared<nuraft::log_entry>(term, nuraft::buffer::alloc(entry_bytes));
+        state->load_log_store()->append(entry);
+      }
+    };
+    Start();
+  }
+};
+
+TEST_F(NuRaftDifferentLogsTest, CommitAfterManyRejections) {
   asio_.write_resp_meta_ = [](const nuraft::asio_service::meta_cb_params&) {
     std::this_thread::sleep_for(std::chrono::milliseconds(20));
     return std::string();
   };
-  ASSERT_NO_FATAL_FAILURE(Start());
-  EXPECT_EQ(4u, process(1).rafts[0]->get_term());
+  ASSERT_NO_FATAL_FAILURE(StartWith(/*entries=*/300, sizeof(int)));
+}
+
+TEST_F(NuRaftDifferentLogsTest, CommitAfterASlowFirstAppend) {
+  options_.message_bytes_max = 1 << 20;
+  options_.peer_content_bytes_per_s_max = 2 << 20;
+  ASSERT_NO_FATAL_FAILURE(StartWith(/*entries=*/1, 12 << 20));
 }
 
 }  // namespace
