@@ -61,11 +61,14 @@ function(hawser_test name regex)
   target_compile_options(${target} PRIVATE -O0 -U_FORTIFY_SOURCE)
   target_link_libraries(${target} PRIVATE test_support GTest::gmock_main)
 
-  # The cases of a program use the same names for their files, so they run one at a time.
-  file(MAKE_DIRECTORY ${path}.tmp)
+  # The cases of a program use the same names for their files, so they run one at a time, and
+  # without the files of the last run.
+  add_test(NAME ${name}.clean COMMAND sh -c [[rm -rf "$0" && mkdir "$0"]] ${path}.tmp)
+  set_tests_properties(${name}.clean PROPERTIES FIXTURES_SETUP ${target})
   gtest_discover_tests(${target} TEST_PREFIX ${name}. NO_PRETTY_VALUES DISCOVERY_MODE PRE_TEST
     DISCOVERY_TIMEOUT 60 WORKING_DIRECTORY ${hawser_tree}
-    PROPERTIES ENVIRONMENT TEST_TMPDIR=${path}.tmp RESOURCE_LOCK ${target} TIMEOUT 1500)
+    PROPERTIES ENVIRONMENT TEST_TMPDIR=${path}.tmp RESOURCE_LOCK ${target} TIMEOUT 1500
+               FIXTURES_REQUIRED ${target})
 endfunction()
 
 # Tests that replace functions of libraries.

@@ -18,7 +18,7 @@ packages=(libabsl-dev libc6-dev libgmock-dev libgtest-dev libibverbs-dev libnght
           libprotobuf-dev librdmacm-dev libssl-dev libxxhash-dev libzstd-dev)
 left_out=(
   # QEMU ignores RLIMIT_AS.
-  '*ShortageTest*' 'PeerMemoryTest.RepeatedMessageWithoutMemory*'
+  '*ShortageTest*' '*PeerMemoryTest.RepeatedMessageWithoutMemory*'
   # QEMU returns only the first bytes of TCP_INFO.
   '*TcpSocketCarriesEntriesAndShowsItsPath*'
   # QEMU 7.2 aborts if a process with threads forks, and the child starts a thread.
@@ -52,6 +52,7 @@ make_sysroot() {
 # run_program PROGRAM [GTEST_FLAG...]: prints the log of a program that fails. ctest would start
 # QEMU for each case, which takes longer than the cases themselves.
 run_program() {
+  rm -rf "$1.tmp" && mkdir "$1.tmp"
   if TEST_TMPDIR=$1.tmp timeout 1500 qemu-aarch64 "$@" > "$1.log" 2>&1; then
     echo "${1##*/}: $(grep -aF '[  PASSED  ]' "$1.log")"
   else
@@ -77,6 +78,7 @@ cmake -S . -B "$work/build" -G Ninja -DCMAKE_SYSTEM_NAME=Linux -DCMAKE_SYSTEM_PR
   -DCMAKE_CXX_COMPILER=aarch64-linux-gnu-g++ -DCMAKE_CXX_FLAGS=-O1 -DCMAKE_SYSROOT="$sysroot" \
   -DCMAKE_FIND_ROOT_PATH_MODE_{INCLUDE,LIBRARY,PACKAGE}=ONLY \
   -DCMAKE_FIND_ROOT_PATH_MODE_PROGRAM=NEVER -DProtobuf_PROTOC_EXECUTABLE=/usr/bin/protoc \
+  -DCMAKE_CROSSCOMPILING_EMULATOR="qemu-aarch64;-cpu;neoverse-n1;-L;$sysroot" \
   -DHAWSER_{TESTS,RDMA}=ON -DHAWSER_{ADMIN,LIBRAFT,INSTALL}=OFF
 cmake --build "$work/build" --parallel "$(nproc)"
 
