@@ -11,7 +11,7 @@ constexpr Command kCommands[] = {
     {"streams", "", "lists all streams of the node",
      "Each line shows a peer, the state of its stream, the link and its age, the median round\n"
      "trip, and the messages that are queued and lost. WHY explains what is unusual. Endpoints\n"
-     "are listed if they were slow, or if calls to them were refused or have expired.\n"
+     "are listed if calls to them were refused or have expired.\n"
      "--wide prints all columns and all endpoints. SAVED compares the encoded messages with\n"
      "raftpb. UP/FALL counts the switches from gRPC to RDMA, and the fallbacks after a failure.\n",
      &RunStreams},
