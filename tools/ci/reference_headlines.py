@@ -58,8 +58,8 @@ def codec(read: Read) -> str:
     return (
         f"**Bytes.** The codec adds {added_bytes(read, 'hawser'):g} bytes to an append with one "
         f"64-byte entry, where etcd's stream format adds {added_bytes(read, 'msgapp_v2'):g}.\n"
-        f"On a full link of 100 Mbit/s, Hawser's rate of such appends is {etcd} that of etcd's "
-        f"format,\nand {varints} that of a minimal TCP protocol with varints. "
+        f"If a network of 100 Mbit/s is the bottleneck, Hawser's rate of such appends is {etcd} "
+        f"that of etcd's format,\nand {varints} that of a minimal TCP protocol with varints. "
         "Larger appends gain less.\n" + caveat(load(read, FIRST), load(read, "codec")))
 
 
