@@ -1,4 +1,4 @@
-// Tests how long the Raft of a peer takes to respond, if only some of its groups respond.
+// Tests how long the Raft of a peer takes to respond, if some of its groups are silent or reject.
 
 #include <gtest/gtest.h>
 
@@ -17,7 +17,10 @@ class PeerResponseTimeTest : public ::testing::Test {
     cluster_.RunFor(20);
     b_->raft.on_message = [this](NodeId from, GroupId group, const MessageView& append, Lease*) {
       if (group <= silent_up_to_) return;
-      b_->Send(from, group, TestMessage(MessageType::kAppResp, append.index + 1));
+      MessageView response = TestMessage(MessageType::kAppResp, append.index + (rejects_ ? 0 : 1));
+      response.reject = rejects_;
+      response.reject_hint = rejects_ ? 1 : 0;
+      b_->Send(from, group, response);
     };
   }
   // Sends the next append of `group`, and lets `ms` pass.
@@ -30,6 +33,7 @@ class PeerResponseTimeTest : public ::testing::Test {
   FakeNode* const a_ = cluster_.Add(FakeOptions(1));
   FakeNode* const b_ = cluster_.Add(FakeOptions(2));
   GroupId silent_up_to_ = 0;  // The peer does not respond for groups up to this one.
+  bool rejects_ = false;
   uint64_t last_index_[4] = {};
 };
 
@@ -69,6 +73,27 @@ TEST_F(PeerResponseTimeTest, GroupWithoutKnownResponsesDoesNotEndTheMeasurements
   Append(1, 10);
   for (int i = 0; i < 5; ++i) Append(2, 10);
   EXPECT_EQ(a_->Describe(2).response_times.count(), 4u);
+}
+
+TEST_F(PeerResponseTimeTest, PeerThatHangsAtTheRepetitionOfARejectedAppendIsSlow) {
+  Append(1, 10);
+  rejects_ = true;
+  Append(1, 10);
+  silent_up_to_ = 1;
+  --last_index_[1];
+  Append(1, 1000);
+  EXPECT_NEAR(a_->Describe(2).response_waiting_ms, 900, 120);
+}
+
+// C-Raft rejects appends while its disk is far behind, and hashicorp/raft while its disk fails.
+TEST_F(PeerResponseTimeTest, PeerThatHangsAndThenRejectsLaterAppendsIsSlow) {
+  Append(1, 10);
+  silent_up_to_ = 1;
+  Append(1, 1000);
+  silent_up_to_ = 0;
+  rejects_ = true;
+  for (int i = 0; i < 10; ++i) Append(1, 100);
+  EXPECT_GT(a_->Describe(2).response_waiting_ms, 1700);
 }
 
 }  // namespace
