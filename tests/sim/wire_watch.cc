@@ -102,7 +102,8 @@ void WireWatch::OnGoaway(const FrameWay& way, const FrameHeader& header, absl::s
   if (IsUnexpected(reason)) Fail(way, header, CloseReasonName(reason));
   // If both nodes have connected, the connection of the node with the lower id is kept. Only this
   // node may replace it, unless its first frame after the HELLO is overdue.
-  const bool is_overdue = HalfOf(way.connection, way.to).arrived == 1 &&
+  const auto other = halves_.find(Direction(way.connection, way.to));
+  const bool is_overdue = other != halves_.end() && other->second.arrived == 1 &&
                           trace_->now_ms() > half.hello_ms + options_.tuning.hello_timeout_ms / 2.0;
   if (reason == CloseReason::kTieLost && !half.dialer && NodeAt(way.from) > NodeAt(way.to) &&
       !is_overdue) {
