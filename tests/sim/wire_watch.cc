@@ -101,8 +101,12 @@ void WireWatch::OnGoaway(const FrameWay& way, const FrameHeader& header, absl::s
   trace_->Line("goaway ", way.from, " -> ", way.to, ": ", CloseReasonName(reason));
   if (IsUnexpected(reason)) Fail(way, header, CloseReasonName(reason));
   // If both nodes have connected, the connection of the node with the lower id is kept. Only this
-  // node may replace it.
-  if (reason == CloseReason::kTieLost && !half.dialer && NodeAt(way.from) > NodeAt(way.to)) {
+  // node may replace it, unless its first frame after the HELLO is overdue.
+  const auto other = halves_.find(Direction(way.connection, way.to));
+  const bool is_overdue = other != halves_.end() && other->second.arrived == 1 &&
+                          trace_->now_ms() > half.hello_ms + options_.tuning.hello_timeout_ms / 2.0;
+  if (reason == CloseReason::kTieLost && !half.dialer && NodeAt(way.from) > NodeAt(way.to) &&
+      !is_overdue) {
     Fail(way, header,
          "closes the link that must be kept, which the node with the lower id has made");
   }
@@ -140,6 +144,7 @@ void WireWatch::OnHello(const FrameWay& way, absl::string_view frame, Half* half
   Hello hello;
   DecodeHello(BodyOf(frame), &hello);
   half->dialer = !half->hello_received;
+  half->hello_ms = trace_->now_ms();
   half->incarnation = hello.incarnation;
   half->resumed_link_id = hello.resumed_link_id;
   links_[{hello.incarnation, hello.link_id}] = way.connection;

@@ -4,6 +4,7 @@
 // Checks that all frames comply with docs/reference/wire_format.md.
 
 #include <cstdint>
+#include <limits>
 #include <string>
 #include <utility>
 #include <vector>
@@ -42,6 +43,8 @@ class WireWatch {
   struct Half {
     bool hello_received = false;  // A HELLO of the other end has arrived.
     bool dialer = false;          // This end has made the connection.
+    // When this end has sent its HELLO.
+    double hello_ms = std::numeric_limits<double>::infinity();
     uint32_t sent = 0;
     uint32_t received = 0;  // The last sequence number that has arrived at the other end.
     uint32_t units_spent = 0;
