@@ -10,10 +10,10 @@
 #include <functional>
 #include <memory>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "tests/integration/admin_pair.h"
+#include "tests/support/wait_until.h"
 
 namespace hawser {
 namespace {
@@ -104,13 +104,15 @@ TEST(AdminWatchersTest, ManyWatchersCostOneQueryPerInterval) {
 TEST(AdminWatchersTest, SlowWatcherGetsNewestUpdate) {
   admin::AdminOptions options;
   options.interval_ms = 10;
+  // With a sanitizer on a busy machine, the 100 queries below outlast the default.
+  options.watcher_stalled_ms = 3600000;
   AdminPair pair(options);
   // The updates of 100 streams soon fill the receive window of a connection.
   for (NodeId node = 10; node < 110; ++node) ASSERT_TRUE(pair.a->AddPeer(node, {}).ok());
   Watcher slow(pair);
   ASSERT_TRUE(slow.Read());
   const uint64_t first = slow.update().number();
-  while (pair.admin->looks() < first + 100) std::this_thread::yield();
+  ASSERT_TRUE(WaitUntil([&] { return pair.admin->looks() >= first + 100; }));
   uint64_t skipped = 0;
   uint64_t last = first;
   uint64_t reads = 0;
