@@ -324,6 +324,8 @@ FrameFate Simulation::OnFrame(const FrameWay& way, std::string* frame) {
   }
   if (random->Below(10000) < world_.scenario.cut_frames_per_10000) {
     fate.cut = random->Percent(50) ? FrameFate::Cut::kBefore : FrameFate::Cut::kAfter;
+    world_.trace.Line("the connection will be cut ",
+                      fate.cut == FrameFate::Cut::kBefore ? "before" : "after", " this frame");
   }
   return fate;
 }

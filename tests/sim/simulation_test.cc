@@ -60,6 +60,12 @@ TEST(SimulationTest, SeedWithFullQueuesAfterOutagesPasses) { ExpectSeedsPass(179
 // A node handles the messages of other peers for 5 s while a SWITCH waits to be read.
 TEST(SimulationTest, SeedWithBusyNodeDuringSwitchPasses) { ExpectSeedsPass(3005542, 1); }
 
+// The first frame on the link of the lower id is overdue, so the other node replaces that link.
+TEST(SimulationTest, SeedWithOverdueFirstFramePasses) { ExpectSeedsPass(5044182119056, 1); }
+
+// A paused node reads from a link that was cut twice: as a whole, and before one of its frames.
+TEST(SimulationTest, SeedWithTwoCutsOfOneLinkPasses) { ExpectSeedsPass(6248846619008, 1); }
+
 TEST(SimulationTest, SeedsOfProgramPass) {
   const uint64_t first_seed = ProgramSeed();
   constexpr uint64_t kSeeds = 60;

@@ -316,6 +316,8 @@ void FakeLink::Arrive(FakeBuffer* buffer, FrameFate::Cut cut) {
   if (cut != FrameFate::Cut::kNo || left == 0) {
     left = UINT32_MAX;
     network_->Break(this, 0, 0);
+    // The link may have failed before. Frames that are still in flight would arrive after a gap.
+    late_ = false;
   }
 }
 

@@ -279,6 +279,19 @@ TEST_F(FakeLinkTest, LateCutDeliversFramesInFlight) {
   EXPECT_FALSE(b_.up);
 }
 
+TEST_F(FakeLinkTest, LateCutDeliversNothingBehindLostFrame) {
+  TestFaults faults;
+  network_.set_faults(&faults);
+  Connect();
+  for (const char* frame : {"before", "fatal", "after"}) a_.Send(frame, /*flush=*/false);
+  a_.link->Flush();
+  network_.Cut("a", "b", /*a_notices_ns=*/0, /*b_notices_ns=*/1000000, /*late=*/true);
+  Run();
+  EXPECT_EQ(b_.frames, Frames{"before"});
+  EXPECT_FALSE(b_.up);
+  network_.set_faults(nullptr);
+}
+
 TEST_F(FakeLinkTest, ReleasedBuffersAreNotCountedAsHeld) {
   Connect();
   EXPECT_EQ(network_.connections(), 1u);
