@@ -118,6 +118,15 @@ TEST_F(SendRulesTest, WindowStaysAheadOfSlowStartAndItsPauses) {
   EXPECT_GT(Across({80, 120, 150}).entry_share, 0.57);
 }
 
+TEST_F(SendRulesTest, WindowDoesNotStayAheadOfAQueueThatTcpSees) {
+  CommitBesideSnapshot();
+  line_.warm_up_s = 0;
+  line_.seconds = 2;
+  const LineResult result = Across({1, 2, 3, 4});
+  EXPECT_LT(result.commit_ms, 28);
+  EXPECT_GT(result.snapshot_share, 0.85);
+}
+
 TEST_F(SendRulesTest, WindowDoublesIfTheRateFollowsIt) {
   line_.tcp.reset();
   line_.foreign.queue_ns = 70 * kMs;
