@@ -16,8 +16,9 @@ constexpr int64_t kRestStepMs = 20;
 constexpr int64_t kAftermathMs = 900;
 // Slow networks have no RDMA. If a scenario has both, RDMA uses another network.
 constexpr int64_t kRdmaBytesPerSecondMin = 125 * 1000 * 1000;
-// Long enough for a PING in both directions, so that all credit was granted.
-constexpr int64_t kIdleMs = 300;
+// Long enough for a PING in both directions, so that all credit was granted. A quiet link may be
+// silent for 250 ms, and its timer waits up to 200 ms more.
+constexpr int64_t kIdleMs = 600;
 // More turns than this at the same virtual time are an endless loop.
 constexpr uint64_t kTurnsAtOnceMax = 20000;
 
