@@ -66,6 +66,12 @@ TEST(SimulationTest, SeedWithOverdueFirstFramePasses) { ExpectSeedsPass(50441821
 // A paused node reads from a link that was cut twice: as a whole, and before one of its frames.
 TEST(SimulationTest, SeedWithTwoCutsOfOneLinkPasses) { ExpectSeedsPass(6248846619008, 1); }
 
+// A node removes its peer and adds it again, and its START on the old link arrives last.
+TEST(SimulationTest, SeedWithOvertakenStartPasses) { ExpectSeedsPass(7000000001426, 1); }
+
+// The last frames are a dozen ACKs, whose credit returns only with the late PING of a quiet link.
+TEST(SimulationTest, SeedWithQuietLinkAtTheEndPasses) { ExpectSeedsPass(7000000000733, 1); }
+
 TEST(SimulationTest, SeedsOfProgramPass) {
   const uint64_t first_seed = ProgramSeed();
   constexpr uint64_t kSeeds = 60;

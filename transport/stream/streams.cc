@@ -116,6 +116,9 @@ void ReceiveStream::GoLive(Session* link, uint32_t epoch) {
 }
 
 CloseReason ReceiveStream::OnStart(Session* link, uint32_t epoch) {
+  // A peer that removes this node and adds it again can respond twice to one FENCE. It has closed
+  // the link of the first START, which may arrive last.
+  if (!fenced() && link != live_ && EpochAfter(epoch_, epoch)) return CloseReason::kLinkError;
   if (!EpochAfter(epoch, epoch_)) return CloseReason::kBadEpoch;
   switch (state_) {
     case ReceiveState::kFenced:

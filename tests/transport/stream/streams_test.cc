@@ -74,7 +74,16 @@ TEST_F(ReceiveStreamTest, UnexpectedOrDecreasingStartIsRejected) {
   stream_.OnStart(kOne, 5);
   EXPECT_EQ(stream_.OnStart(kOne, 6), CloseReason::kBadEpoch);
   EXPECT_EQ(stream_.OnStart(kTwo, 5), CloseReason::kBadEpoch);
+  EXPECT_EQ(stream_.OnStart(kOne, 4), CloseReason::kBadEpoch);
+  stream_.Fence();
   EXPECT_EQ(stream_.OnStart(kTwo, 4), CloseReason::kBadEpoch);
+}
+
+TEST_F(ReceiveStreamTest, OvertakenStartEndsOnlyItsLink) {
+  stream_.OnStart(kOne, 5);
+  EXPECT_EQ(stream_.OnStart(kTwo, 4), CloseReason::kLinkError);
+  EXPECT_FALSE(stream_.OnLinkGone(kTwo));
+  EXPECT_EQ(stream_.RouteOf(kOne), Route::kConsume);
 }
 
 TEST_F(ReceiveStreamTest, FenceAlsoEndsAnnouncedEpoch) {
