@@ -144,7 +144,6 @@ void WireWatch::OnHello(const FrameWay& way, absl::string_view frame, Half* half
   Hello hello;
   DecodeHello(BodyOf(frame), &hello);
   half->dialer = !half->hello_received;
-  half->hello_ms = trace_->now_ms();
   half->incarnation = hello.incarnation;
   half->resumed_link_id = hello.resumed_link_id;
   links_[{hello.incarnation, hello.link_id}] = way.connection;
@@ -224,6 +223,7 @@ void WireWatch::OnArrived(const FrameWay& way, absl::string_view frame) {
   half.units_granted = header.credit;
   if (header.type == FrameType::kHello) {
     half.hello_received = true;
+    half.hello_ms = trace_->now_ms();
     return;
   }
   if (SequenceAfter(header.ack, half.received)) {

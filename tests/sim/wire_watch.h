@@ -41,9 +41,9 @@ class WireWatch {
  private:
   // One direction of a connection, identified by the sending end.
   struct Half {
-    bool hello_received = false;  // A HELLO of the other end has arrived.
     bool dialer = false;          // This end has made the connection.
-    // When this end has sent its HELLO.
+    bool hello_received = false;  // A HELLO of the other end has arrived.
+    // When that HELLO has arrived. The response can leave much later.
     double hello_ms = std::numeric_limits<double>::infinity();
     uint32_t sent = 0;
     uint32_t received = 0;  // The last sequence number that has arrived at the other end.
