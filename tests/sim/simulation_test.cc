@@ -75,6 +75,9 @@ TEST(SimulationTest, SeedWithOvertakenStartPasses) { ExpectSeedsPass(70000000014
 // The last frames are a dozen ACKs, whose credit returns only with the late PING of a quiet link.
 TEST(SimulationTest, SeedWithQuietLinkAtTheEndPasses) { ExpectSeedsPass(7000000000733, 1); }
 
+// A busy node leaves a link with new certificates unread until its peer has given it up.
+TEST(SimulationTest, SeedWithUnreadRenewalPasses) { ExpectSeedsPass(7000000002133, 1); }
+
 TEST(SimulationTest, SeedsOfProgramPass) {
   const uint64_t first_seed = ProgramSeed();
   constexpr uint64_t kSeeds = 60;
