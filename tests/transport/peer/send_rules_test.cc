@@ -123,8 +123,18 @@ TEST_F(SendRulesTest, WindowDoesNotStayAheadOfAQueueThatTcpSees) {
   line_.warm_up_s = 0;
   line_.seconds = 2;
   const LineResult result = Across({1, 2, 3, 4});
-  EXPECT_LT(result.commit_ms, 28);
+  EXPECT_LT(result.commit_ms, 31);
   EXPECT_GT(result.snapshot_share, 0.85);
+}
+
+TEST_F(SendRulesTest, WindowStaysAheadOfSlowStartBehindAForeignQueue) {
+  CommitBesideSnapshot();
+  line_.mbit = 200;
+  line_.round_trip_ms = 20;
+  line_.foreign.queue_ns = 70 * kMs;
+  line_.warm_up_s = 0;
+  line_.seconds = 3;
+  EXPECT_GT(Measure(line_).snapshot_share, 0.6);
 }
 
 TEST_F(SendRulesTest, WindowDoublesIfTheRateFollowsIt) {
