@@ -75,7 +75,7 @@ TEST(SimulationTest, SeedWithOvertakenStartPasses) { ExpectSeedsPass(70000000014
 // The last frames are a dozen ACKs, whose credit returns only with the late PING of a quiet link.
 TEST(SimulationTest, SeedWithQuietLinkAtTheEndPasses) { ExpectSeedsPass(7000000000733, 1); }
 
-// A busy node leaves a link with new certificates unread until its peer has given it up.
+// A busy node leaves a link with new certificates unread until its peer asks to resume it.
 TEST(SimulationTest, SeedWithUnreadRenewalPasses) { ExpectSeedsPass(7000000002133, 1); }
 
 TEST(SimulationTest, SeedsOfProgramPass) {

@@ -104,6 +104,7 @@ void WireWatch::OnGoaway(const FrameWay& way, const FrameHeader& header, absl::s
   // node may replace it, unless its first frame after the HELLO is overdue.
   const auto other = halves_.find(Direction(way.connection, way.to));
   const bool is_overdue = other != halves_.end() && other->second.arrived == 1 &&
+                          half.resumed_link_id == 0 &&
                           trace_->now_ms() > half.hello_ms + options_.tuning.hello_timeout_ms / 2.0;
   if (reason == CloseReason::kTieLost && !half.dialer && NodeAt(way.from) > NodeAt(way.to) &&
       !is_overdue) {
@@ -146,20 +147,7 @@ void WireWatch::OnHello(const FrameWay& way, absl::string_view frame, Half* half
   half->dialer = !half->hello_received;
   half->incarnation = hello.incarnation;
   half->resumed_link_id = hello.resumed_link_id;
-  half->has_fence = hello.fence != 0;
   links_[{hello.incarnation, hello.link_id}] = way.connection;
-  if (!half->dialer && hello.resumed_link_id == 0 && AsksForUnreadRenewal(way)) {
-    oracle_->AllowLinkLosses();
-  }
-}
-
-bool WireWatch::AsksForUnreadRenewal(const FrameWay& response) {
-  const uint64_t incarnation = HalfOf(response.connection, response.from).incarnation;
-  const uint64_t link_id = HalfOf(response.connection, response.to).resumed_link_id;
-  const auto link = links_.find(std::pair(incarnation, link_id));
-  // Only the first link of a peer has a fence in its HELLO.
-  return link_id != 0 && link != links_.end() && !HalfOf(link->second, response.from).has_fence &&
-         HalfOf(link->second, response.to).arrived == 1;
 }
 
 uint32_t WireWatch::UnitsOf(const FrameWay& way, size_t bytes) const {

@@ -51,7 +51,6 @@ class WireWatch {
     uint32_t units_granted = 0;  // In the last frame that has arrived at this end.
     uint64_t incarnation = 0;
     uint64_t resumed_link_id = 0;
-    bool has_fence = false;      // In the HELLO of this end.
     std::vector<size_t> hashes;  // Of all frames that were sent.
     uint64_t arrived = 0;        // The number of those that have arrived.
   };
@@ -67,9 +66,6 @@ class WireWatch {
   Cursor Advance(Cursors* cursors, const FrameWay& way, absl::string_view frame);
   Half& HalfOf(uint64_t connection, const std::string& from);
   void OnHello(const FrameWay& way, absl::string_view frame, Half* half);
-  // Returns true if the node that has dialed asks to resume a link that was opened beside another
-  // one, and of which the other node has read only the HELLO. Such a link cannot resume.
-  bool AsksForUnreadRenewal(const FrameWay& response);
   // Checks a frame that was not sent before.
   void OnNewFrame(const FrameWay& way, const FrameHeader& header, absl::string_view frame,
                   Half* half);

@@ -84,7 +84,7 @@ bool SessionTable::MayOfferHistory(NodeId node) const {
 Session* SessionTable::FindAskedFor(const Session* session) const {
   const Hello& hello = session->remote_hello();
   for (const auto& other : sessions_) {
-    if (other->state() == SessionState::kDeciding && other->role.epochs.fence_announced() != 0 &&
+    if (other->state() == SessionState::kDeciding &&
         other->frames().link_number() == hello.resumed_link_id &&
         other->node() == session->node() &&
         other->remote_hello().incarnation == hello.incarnation) {

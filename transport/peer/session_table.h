@@ -44,8 +44,7 @@ class SessionTable {
   // Returns true if half of memory_bytes_max has room for a history of `node` and of all nodes to
   // which one was offered. After the HELLOs, a receiver cannot decline a history.
   bool MayOfferHistory(NodeId node) const;
-  // Returns the uncommitted link with an announced FENCE that the HELLO of `session` asks to
-  // resume, or nullptr.
+  // Returns the uncommitted link that the HELLO of `session` asks to resume, or nullptr.
   Session* FindAskedFor(const Session* session) const;
   // Closes the uncommitted links of the same kind that the same process has dialed before `newer`.
   // A first frame that was delayed would make one of them replace `newer`.

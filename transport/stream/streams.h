@@ -251,8 +251,8 @@ class ReceiveStream {
 
   explicit ReceiveStream(TransitionCounts* transitions) : transitions_(transitions) {}
 
-  // Handles a START that responds to the newest FENCE. Returns kNone or kBadEpoch. Afterwards the
-  // state is kLive if the epoch has started, or kHolding.
+  // Handles a START that responds to the newest FENCE. Returns why the link must be closed, or
+  // kNone. Afterwards the state is kLive if the epoch has started, or kHolding.
   CloseReason OnStart(Session* link, uint32_t epoch);
   // Handles a SWITCH. Returns kNone or kBadEpoch. Afterwards the state is kEnded, or kLive if the
   // next epoch has started: then the held frames must be consumed.

@@ -272,6 +272,32 @@ TEST(PeerGapCasesTest, GapAtAnyStepOfTheFirstHandshakeLosesNothingThatWasSent) {
   }
 }
 
+TEST(PeerGapCasesTest, GapAtAnyStepOfARenewalLosesNothing) {
+  for (int64_t begin_ms = 0; begin_ms <= 120; begin_ms += 4) {
+    SCOPED_TRACE(begin_ms);
+    FakeCluster cluster;
+    cluster.network.SetDelay(FakeAddress(1), FakeAddress(2), 10 * kMs);
+    cluster.network.SetDelay(FakeAddress(2), FakeAddress(1), 10 * kMs);
+    FakeNode* const sender = cluster.Add(1);
+    FakeNode* const receiver = cluster.Add(2);
+    ASSERT_TRUE(cluster.Connect(sender, receiver));
+    cluster.RunFor(1500);
+    sender->ChangeCertificates();
+    constexpr uint64_t kAppends = 300;
+    for (uint64_t i = 0; i < kAppends; ++i) {
+      if (static_cast<int64_t>(4 * i) == begin_ms) {
+        cluster.network.DropPackets(FakeAddress(1), FakeAddress(2),
+                                    cluster.network.now_ns() + 700 * kMs);
+      }
+      sender->Send(2, 0, TestAppend(1 + i).view());
+      cluster.RunFor(4);
+    }
+    cluster.RunFor(8000);
+    EXPECT_EQ(receiver->raft.messages.size(), kAppends);
+    EXPECT_EQ(sender->raft.unreachable, 0u);
+  }
+}
+
 TEST(PeerGapCasesTest, CallInFlightGetsItsResponse) {
   GapPair pair(100);
   pair.cluster.network.DropPackets(FakeAddress(1), FakeAddress(2),
