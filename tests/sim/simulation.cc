@@ -145,6 +145,7 @@ void Simulation::Heal() {
         const Address to = absl::StrCat(FakeAddress(b), kind);
         world_.network.SetDelay(from, to, 50000);
         world_.network.SetBandwidth(from, to, 0);
+        world_.network.SetForeignDelay(from, to, {});
       }
     }
   }
