@@ -78,6 +78,12 @@ TEST(SimulationTest, SeedWithQuietLinkAtTheEndPasses) { ExpectSeedsPass(70000000
 // A busy node leaves a link with new certificates unread until its peer asks to resume it.
 TEST(SimulationTest, SeedWithUnreadRenewalPasses) { ExpectSeedsPass(7000000002133, 1); }
 
+// The certificates change during the first handshake, and the peer pauses.
+TEST(SimulationTest, SeedWithRenewalOfUnusedLinkPasses) { ExpectSeedsPass(9000000007550, 1); }
+
+// The smallest window cannot empty the full queues in time unless the jitter ends too.
+TEST(SimulationTest, SeedWithFullQueuesAndJitterPasses) { ExpectSeedsPass(9000000004522, 1); }
+
 TEST(SimulationTest, SeedsOfProgramPass) {
   const uint64_t first_seed = ProgramSeed();
   constexpr uint64_t kSeeds = 60;
