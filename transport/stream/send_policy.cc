@@ -108,13 +108,8 @@ void SendPolicy::OnAck(uint32_t sequence, uint64_t acked_bytes, int64_t now_ns) 
   const int64_t moving_ns = elapsed_ns - probe_.pause_ns - probe_.shortest_pause_ns;
   const int64_t queued_ns = moving_ns - path_ns * 4 / 3 - accepted_ns_;
   size_t& window = limits_.window_bytes;
-  // Frames that each take longer than the path hide their queue in the pauses, but not from TCP.
-  const bool is_hidden =
-      probe_.shortest_pause_ns > path_ns && tcp_.round_trip_ns > 2 * path_ns + kSpareNs;
   // TCP's slow start doubles what it sends in each round trip.
-  if (!has_seen_queue_ && queued_ns <= 0 && !is_hidden) {
-    window = std::max<size_t>(window, 3 * bytes);
-  }
+  if (!has_seen_queue_ && queued_ns <= 0) window = std::max<size_t>(window, 3 * bytes);
   // Steps of a quarter would need many long round trips to drain such a queue.
   if (queued_ns > 2 * kNetworkQueueNsMax) {
     window = std::clamp<size_t>(bytes, kWindowBytesMin, window);

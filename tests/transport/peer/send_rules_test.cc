@@ -118,15 +118,6 @@ TEST_F(SendRulesTest, WindowStaysAheadOfSlowStartAndItsPauses) {
   EXPECT_GT(Across({80, 120, 150}).entry_share, 0.57);
 }
 
-TEST_F(SendRulesTest, WindowDoesNotStayAheadOfAQueueThatTcpSees) {
-  CommitBesideSnapshot();
-  line_.warm_up_s = 0;
-  line_.seconds = 2;
-  const LineResult result = Across({1, 2, 3, 4});
-  EXPECT_LT(result.commit_ms, 31);
-  EXPECT_GT(result.snapshot_share, 0.85);
-}
-
 TEST_F(SendRulesTest, WindowStaysAheadOfSlowStartBehindAForeignQueue) {
   CommitBesideSnapshot();
   line_.mbit = 200;
