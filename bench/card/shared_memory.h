@@ -4,9 +4,11 @@
 // Owners of file descriptors, and of memory that processes share.
 
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <cstddef>
 #include <utility>
 
@@ -44,6 +46,12 @@ class SharedMemory {
 
   // Maps a new file of zeros, which has no name. Only pages that are used take memory.
   bool Create(size_t bytes) {
+    // The limit for files applies, and ftruncate would end the process with SIGXFSZ.
+    rlimit limit = {};
+    if (getrlimit(RLIMIT_FSIZE, &limit) == 0 && bytes > limit.rlim_cur) {
+      errno = ENOMEM;
+      return false;
+    }
     Descriptor file(memfd_create("hawser_card", MFD_CLOEXEC));
     if (!file.valid() || ftruncate(file.get(), static_cast<off_t>(bytes)) != 0) return false;
     return Map(std::move(file));

@@ -7,6 +7,7 @@
 #include <infiniband/verbs.h>
 #include <poll.h>
 #include <rdma/rdma_cma.h>
+#include <sys/resource.h>
 #include <sys/timerfd.h>
 #include <unistd.h>
 
@@ -85,6 +86,22 @@ class Side {
       ibv_recv_wr* bad;
       ASSERT_EQ(ibv_post_recv(id->qp, &request, &bad), 0);
     }
+  }
+
+  // Returns true if a queue pair can be created while files are limited to `bytes`.
+  bool CanCreatePairWithin(rlim_t bytes) {
+    ibv_qp_init_attr attributes = {};
+    attributes.send_cq = attributes.recv_cq = queue_;
+    attributes.cap = {2 * kRequests, kRequests, 1, 1, 0};
+    attributes.qp_type = IBV_QPT_RC;
+    rdma_cm_id* const id = NewId();
+    rlimit usual = {};
+    EXPECT_EQ(getrlimit(RLIMIT_FSIZE, &usual), 0);
+    const rlimit limit = {bytes, usual.rlim_max};
+    EXPECT_EQ(setrlimit(RLIMIT_FSIZE, &limit), 0);
+    const bool created = rdma_create_qp(id, nullptr, &attributes) == 0;
+    EXPECT_EQ(setrlimit(RLIMIT_FSIZE, &usual), 0);
+    return created;
   }
 
   void Arm(bool solicited_only) { ibv_req_notify_cq(queue_, solicited_only ? 1 : 0); }
@@ -332,6 +349,13 @@ TEST_F(CardTest, TimerInThePastIsNotHeld) {
   const int timer = TimerAt(1);
   EXPECT_TRUE(IsReadable(timer, kPatienceMs));
   close(timer);
+}
+
+// The soak limits the files of a member to let the writes to its disk fail.
+TEST(CardLimitTest, LimitForFilesDoesNotEndTheProcess) {
+  Side side;
+  EXPECT_FALSE(side.CanCreatePairWithin(4096));
+  EXPECT_TRUE(side.CanCreatePairWithin(1 << 30));
 }
 
 }  // namespace
