@@ -14,8 +14,6 @@ class EpochFlags {
   bool started() const { return started_; }
   // Returns true if frames are dropped, because they belong to an epoch that was fenced.
   bool discarding() const { return discarding_; }
-  // Returns the number of the FENCE in this node's HELLO, or 0.
-  uint32_t fence_announced() const { return fence_announced_; }
   bool due() const { return fence_due_ || fence_request_due_; }
 
  private:
@@ -26,7 +24,7 @@ class EpochFlags {
   bool fence_due_ = false;          // The newest FENCE must be sent on this link.
   bool fence_request_due_ = false;  // The peer must be asked for a FENCE.
   uint32_t fence_carried_ = 0;      // The number of the newest FENCE that was sent on this link.
-  uint32_t fence_announced_ = 0;
+  uint32_t fence_announced_ = 0;    // The number of the FENCE in this node's HELLO, or 0.
 };
 
 class ReplacementFlags {
