@@ -63,7 +63,7 @@ TEST(SimulationTest, SeedWithBusyNodeDuringSwitchPasses) { ExpectSeedsPass(30055
 // The first frame on the link of the lower id is overdue, so the other node replaces that link.
 TEST(SimulationTest, SeedWithOverdueFirstFramePasses) { ExpectSeedsPass(5044182119056, 1); }
 
-// The same happens because the response to the HELLO is held up.
+// The response to the lower id's HELLO is held up, so the other node replaces that link.
 TEST(SimulationTest, SeedWithOverdueHelloPasses) { ExpectSeedsPass(8000000000061, 1); }
 
 // A paused node reads from a link that was cut twice: as a whole, and before one of its frames.

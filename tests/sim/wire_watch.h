@@ -43,7 +43,7 @@ class WireWatch {
   struct Half {
     bool dialer = false;          // This end has made the connection.
     bool hello_received = false;  // A HELLO of the other end has arrived.
-    // When that HELLO has arrived. The response can leave much later.
+    // When the HELLO of the other end has arrived. The response can leave much later.
     double hello_ms = std::numeric_limits<double>::infinity();
     uint32_t sent = 0;
     uint32_t received = 0;  // The last sequence number that has arrived at the other end.

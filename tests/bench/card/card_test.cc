@@ -73,11 +73,7 @@ class Side {
 
   // Creates a queue pair, and posts all its receive requests.
   void CreatePair(rdma_cm_id* id) {
-    ibv_qp_init_attr attributes = {};
-    attributes.send_cq = attributes.recv_cq = queue_;
-    attributes.cap = {2 * kRequests, kRequests, 1, 1, 0};
-    attributes.qp_type = IBV_QPT_RC;
-    ASSERT_EQ(rdma_create_qp(id, nullptr, &attributes), 0);
+    ASSERT_EQ(CreateEmptyPair(id), 0);
     for (uint32_t i = 0; i < kRequests; ++i) {
       const uint64_t number = slots_.size();
       char* const slot = slots_.emplace_back(kSlotBytes, '\0').data();
@@ -90,16 +86,12 @@ class Side {
 
   // Returns true if a queue pair can be created while files are limited to `bytes`.
   bool CanCreatePairWithin(rlim_t bytes) {
-    ibv_qp_init_attr attributes = {};
-    attributes.send_cq = attributes.recv_cq = queue_;
-    attributes.cap = {2 * kRequests, kRequests, 1, 1, 0};
-    attributes.qp_type = IBV_QPT_RC;
     rdma_cm_id* const id = NewId();
     rlimit usual = {};
     EXPECT_EQ(getrlimit(RLIMIT_FSIZE, &usual), 0);
     const rlimit limit = {bytes, usual.rlim_max};
     EXPECT_EQ(setrlimit(RLIMIT_FSIZE, &limit), 0);
-    const bool created = rdma_create_qp(id, nullptr, &attributes) == 0;
+    const bool created = CreateEmptyPair(id) == 0;
     EXPECT_EQ(setrlimit(RLIMIT_FSIZE, &usual), 0);
     return created;
   }
@@ -130,6 +122,14 @@ class Side {
   }
 
  private:
+  int CreateEmptyPair(rdma_cm_id* id) {
+    ibv_qp_init_attr attributes = {};
+    attributes.send_cq = attributes.recv_cq = queue_;
+    attributes.cap = {2 * kRequests, kRequests, 1, 1, 0};
+    attributes.qp_type = IBV_QPT_RC;
+    return rdma_create_qp(id, nullptr, &attributes);
+  }
+
   rdma_event_channel* const manager_ = rdma_create_event_channel();
   ibv_context* const device_ = rdma_get_devices(nullptr)[0];
   ibv_comp_channel* const channel_ = ibv_create_comp_channel(device_);
