@@ -213,6 +213,8 @@ void GrpcConnection::OnRequest(const Http2Event& event) {
   LinkEvents* const events = owner_->OnAccepted(link);
   if (events != nullptr) {
     link->set_events(events);
+    // The certificates can have changed since the connection was accepted.
+    if (expiry_deadline_ns_ != kNever) events->OnLinkExpiring();
   } else {
     link->set_close_reason(CloseReason::kLinkError, "the node has stopped");
     link->Close();

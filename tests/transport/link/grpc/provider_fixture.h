@@ -35,6 +35,7 @@ class LinkUser : public LinkEvents {
     Close();
   }
   void OnLinkWritable() override { ++writable; }
+  void OnLinkExpiring() override { ++expiring; }
   void OnLinkUnauthenticated(absl::string_view text) override {
     unauthenticated = true;
     OnLinkDown(text);
@@ -62,6 +63,7 @@ class LinkUser : public LinkEvents {
   std::string garbage;
   std::string down;
   int writable = 0;
+  int expiring = 0;
   int partial = 0;
   bool unauthenticated = false;
   std::function<void(ReceiveBuffer*)> on_frame;

@@ -63,9 +63,15 @@ class TlsConnectionTest : public StoppedClockFixture {
   // Makes a call that arrives together with the end of the handshake.
   std::unique_ptr<Client> Call() {
     auto client = ShakeHands();
-    EXPECT_TRUE(Write(client->tls, Http2CallOpening(kGrpcMethod)));
-    EXPECT_TRUE(PollUntil([&] { return users_.size() == 1; }));
+    CallOn(*client);
     return client;
+  }
+  // Returns the user of the new link.
+  const LinkUser& CallOn(const Client& client) {
+    const size_t before = users_.size();
+    EXPECT_TRUE(Write(client.tls, Http2CallOpening(kGrpcMethod)));
+    EXPECT_TRUE(PollUntil([&] { return users_.size() == before + 1; }));
+    return *users_.at(before);
   }
 
   // Dials server_, and returns the connection when the first message of the handshake has arrived.
@@ -94,6 +100,26 @@ TEST_F(TlsConnectionTest, FrameThatHasArrivedIsDeliveredAfterWriteHasFailed) {
   ASSERT_TRUE(SendUntilUnwritable(*users_.at(0)));
   ASSERT_TRUE(PollUntil([&] { return !users_[0]->down.empty(); }));
   EXPECT_EQ(users_[0]->frames, std::vector<std::string>{"hello"});
+}
+
+TEST_F(TlsConnectionTest, ReloadExpiresLinksOfConnectionsThatAreStillOpening) {
+  const auto open = Call();
+  const auto before_call = ShakeHands();
+  const Client in_handshake(address(), context_.get());
+  ASSERT_TRUE(PollUntil([&] { return Has(in_handshake.tcp.descriptor(), POLLIN); }));
+  LinkUser dialer;
+  const auto dialed = Dial(&dialer);
+
+  Options same_paths;
+  WriteCertificates(ca_.IssueNode(1), "stopped_clock", &same_paths);
+  ASSERT_TRUE(PollUntil([&] { return users_.at(0)->expiring == 1; }));
+
+  EXPECT_EQ(dialer.expiring, 1);
+  EXPECT_EQ(CallOn(*before_call).expiring, 1);
+  ASSERT_TRUE(PollUntil([&] { return SSL_connect(in_handshake.tls.get()) == 1; }));
+  EXPECT_EQ(CallOn(in_handshake).expiring, 1);
+  const auto after_reload = ShakeHands();
+  EXPECT_EQ(CallOn(*after_reload).expiring, 0);
 }
 
 TEST_F(TlsConnectionTest, IdentityHasNodeAndValidityOfCertificate) {
