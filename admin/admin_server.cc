@@ -6,6 +6,7 @@
 #include <chrono>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "admin/pages/status_page.h"
@@ -101,53 +102,34 @@ class AdminServer::Impl {
                  options.watcher_stalled_ms) {}
 
   ~Impl() {
-    // The thread that watches the certificates uses http_.
+    // The thread that watches the certificates uses http_ and server_.
     if (certificates_ != nullptr) certificates_->StopWatching();
     http_.reset();
     if (server_ == nullptr) return;
-    // Stopping the poller ends the calls that wait for a snapshot. Shutdown cancels the watchers.
     if (health() != nullptr) health()->Shutdown();
+    // Stopping the poller ends the calls that wait for a snapshot.
     poller_.Stop();
-    server_->Shutdown(std::chrono::system_clock::time_point());
-    server_->Wait();
+    StopGrpc();
   }
 
   absl::Status Listen(const TransportStatus& node) {
-    credentials_ = grpc::InsecureServerCredentials();
     if (options_.tls()) {
       absl::StatusOr<std::shared_ptr<CertificateFiles>> files =
           CertificateFiles::Open(CertificateOptions(node, options_, log_sink_));
       if (!files.ok()) return files.status();
       certificates_ = *std::move(files);
-      credentials_ = MakeServerCredentials(certificates_.get());
+      trusted_cas_ = certificates_->current()->set.ca;
     }
-    absl::StatusOr<Address> address = ParseAddress(options_.listen_address);
+    absl::StatusOr<std::string> address = ListenForGrpc(options_.listen_address);
     if (!address.ok()) return address.status();
-    grpc::ServerBuilder builder;
-    SetArguments(options_, &builder);
-    builder.RegisterService(&service_);
-    int port = 0;
-    builder.AddListeningPort(address->ToString(), credentials_, &port);
-    server_ = StartWithHealth(&builder);
-    if (server_ == nullptr || port == 0) {
-      return absl::UnavailableError(
-          absl::StrCat("listen_address: cannot listen on ", options_.listen_address,
-                       ": the port is in use, or this machine does not have the address"));
-    }
-    if (health() != nullptr) health()->SetServingStatus(Admin::service_full_name(), true);
-    address->port = static_cast<uint16_t>(port);
-    listen_address_ = address->ToString();
+    listen_address_ = *std::move(address);
     absl::Status status = options_.http_address.empty() ? absl::OkStatus() : ListenForHttp();
     NodeReport addresses;
     addresses.set_admin_address(listen_address_);
     addresses.set_http_address(http_address());
     addresses.set_uses_tls(options_.tls());
     exchange_.set_addresses(addresses);
-    if (status.ok() && certificates_ != nullptr) {
-      certificates_->Watch([this] {
-        if (http_ != nullptr) http_->Reload();
-      });
-    }
+    if (status.ok() && certificates_ != nullptr) certificates_->Watch([this] { Reload(); });
     return status;
   }
 
@@ -168,6 +150,52 @@ class AdminServer::Impl {
       const LogScope scope(line.node, &sink, &name);
       Log(line.level, line.text);
     };
+  }
+
+  // Starts the gRPC server, and returns its address with the actual port.
+  absl::StatusOr<std::string> ListenForGrpc(const std::string& wanted) {
+    absl::StatusOr<Address> address = ParseAddress(wanted);
+    if (!address.ok()) return address.status();
+    credentials_ = certificates_ == nullptr ? grpc::InsecureServerCredentials()
+                                            : MakeServerCredentials(certificates_.get());
+    grpc::ServerBuilder builder;
+    SetArguments(options_, &builder);
+    builder.RegisterService(&service_);
+    int port = 0;
+    builder.AddListeningPort(address->ToString(), credentials_, &port);
+    server_ = StartWithHealth(&builder);
+    if (server_ == nullptr || port == 0) {
+      return absl::UnavailableError(
+          absl::StrCat("listen_address: cannot listen on ", wanted,
+                       ": the port is in use, or this machine does not have the address"));
+    }
+    if (health() != nullptr) health()->SetServingStatus(Admin::service_full_name(), true);
+    address->port = static_cast<uint16_t>(port);
+    return address->ToString();
+  }
+
+  // Cancels all calls, and closes their connections.
+  void StopGrpc() {
+    server_->Shutdown(std::chrono::system_clock::time_point());
+    server_->Wait();
+    server_.reset();
+  }
+
+  // Called when new certificate files are in use.
+  void Reload() {
+    if (http_ != nullptr) http_->Reload();
+    const std::string before = std::exchange(trusted_cas_, certificates_->current()->set.ca);
+    if (server_ != nullptr) {
+      if (absl::StrContains(trusted_cas_, before)) return;
+      // gRPC verifies a caller only in the handshake, and cannot close single connections.
+      Log(LogLevel::kInfo, "admin: a CA may have been removed, so all callers must connect again");
+      StopGrpc();
+    }
+    if (const absl::Status status = ListenForGrpc(listen_address_).status(); !status.ok()) {
+      Log(LogLevel::kError,
+          absl::StrCat("admin: the gRPC server has stopped until the TLS files change again: ",
+                       status.message()));
+    }
   }
 
   // gRPC can enable the health service only for the whole process, in which several servers can
@@ -225,6 +253,7 @@ class AdminServer::Impl {
   std::unique_ptr<HttpServer> http_;                      // nullptr without http_address.
   std::shared_ptr<CertificateFiles> certificates_;        // nullptr without TLS.
   std::shared_ptr<grpc::ServerCredentials> credentials_;  // Must outlive server_.
+  std::string trusted_cas_;                               // The content of tls_ca_file.
   ReportExchange exchange_;
   StatusPoller poller_;
   AdminService service_;

@@ -10,6 +10,7 @@
 #include "admin/server/tls_credentials.h"
 #include "tests/integration/admin_pair.h"
 #include "tests/support/test_certificates.h"
+#include "tests/support/wait_until.h"
 
 namespace hawser {
 namespace {
@@ -22,6 +23,7 @@ class AdminTlsTest : public ::testing::Test {
     WriteCertificates(ca_.IssueNode(1), "admin", &options_);
     options_.changers = {"ops.example.org"};
     options_.interval_ms = 10;
+    options_.tls_reload_ms = 10;
     pair_ = std::make_unique<AdminPair>(options_);
   }
   std::unique_ptr<admin::Admin::Stub> StubOf(const CertificateSet& set) {
@@ -74,6 +76,35 @@ TEST_F(AdminTlsTest, UnknownAndExpiredCertificatesAreRefused) {
   const auto plain = pair_->Stub();
   EXPECT_EQ(List(plain.get()), StatusCode::UNAVAILABLE);
   EXPECT_EQ(Pin(plain.get()), StatusCode::UNAVAILABLE);
+}
+
+TEST_F(AdminTlsTest, OpenConnectionWorksUntilItsCaIsRemoved) {
+  const TestCa next("next ca");
+  const auto trusting_both = [&](CertificateSet set) {
+    set.ca = ca_.pem() + next.pem();
+    return set;
+  };
+  const CertificateSet new_ops = Named(next, "ops.example.org");
+  const auto new_ops_may_pin = [&] { return Pin(StubOf(new_ops).get()) == StatusCode::OK; };
+  const auto old_ops = StubOf(trusting_both(Named(ca_, "ops.example.org")));
+  const auto context = AdminPair::Context();
+  admin::WatchStreamsRequest request;
+  request.set_counters(true);
+  const auto watch = old_ops->WatchStreams(context.get(), request);
+  admin::StreamsUpdate update;
+  ASSERT_TRUE(watch->Read(&update));
+
+  WriteCertificates(trusting_both(next.IssueNode(1)), "admin", &options_);
+  ASSERT_TRUE(WaitUntil(new_ops_may_pin));
+  EXPECT_EQ(Pin(old_ops.get()), StatusCode::OK);
+  const uint64_t later = pair_->admin->looks() + 10;
+  while (update.number() < later) ASSERT_TRUE(watch->Read(&update));
+
+  WriteCertificates(next.IssueNode(1), "admin", &options_);
+  ASSERT_TRUE(WaitUntil([&] { return !watch->Read(&update); }));
+  EXPECT_NE(watch->Finish().error_code(), StatusCode::DEADLINE_EXCEEDED);
+  EXPECT_TRUE(WaitUntil(new_ops_may_pin));
+  EXPECT_EQ(Pin(old_ops.get()), StatusCode::UNAVAILABLE);
 }
 
 TEST_F(AdminTlsTest, CertificatesOfAnotherNodeAreRefusedAtStart) {
