@@ -222,6 +222,11 @@ void LinkSet::Renew(Session* link) {
   OnRenew(link, can_dial);
 }
 
+void LinkSet::AskPeerToDial(Session* link) {
+  ReplacementFlags& flags = link->role.replacement;
+  if (!std::exchange(flags.please_dial_, true)) flags.renew_due_ = true;
+}
+
 void LinkSet::SendDue(Session* link) {
   ReplacementFlags& flags = link->role.replacement;
   flags.renew_due_ = flags.renew_due_ && !link->frames().SendControl(
@@ -230,7 +235,7 @@ void LinkSet::SendDue(Session* link) {
 
 void LinkSet::OnRenew(Session* link, bool please_dial) {
   link->role.replacement.expiring_ = true;
-  if (please_dial && renewal_ns_ == 0) {
+  if (please_dial && renewal_ns_ == 0 && link != links_[kRetiring]) {
     // The node with the lower id connects first. If both did at the same time, one of the two links
     // would be closed although it may be in use already.
     const Options& options = turn_->options();

@@ -89,6 +89,8 @@ class LinkSet {
 
   // Requests a replacement for `link`, whose certificates have changed.
   void Renew(Session* link);
+  // Asks the peer to make the replacement for the expiring `link`, unless it was asked already.
+  static void AskPeerToDial(Session* link);
   // Sends the request of Renew if it is due on `link`, and there is credit.
   static void SendDue(Session* link);
   // Handles the peer's request for a replacement.

@@ -246,8 +246,14 @@ void Peer::OnOpenFailed(const Session* link, CloseReason reason, absl::string_vi
   } else {
     Report(dialer_.OnFailed(link, reason));
   }
+  const bool renewal = !rdma && grpc_link() != nullptr && grpc_link()->role.replacement.expiring();
+  if (renewal && !IsIntended(reason)) {
+    // A firewall can permit connections in only one direction.
+    LinkSet::AskPeerToDial(grpc_link());
+    MarkDirty();
+  }
   turn_->WakeAt(turn_->now_ns());
-  if (links_.empty() || rdma) dialer_.LogFailure(link, reason, text, on_demand);
+  if (links_.empty() || rdma || renewal) dialer_.LogFailure(link, reason, text, on_demand);
   if (!links_.empty()) return;
   SetState(PeerState::kIdle, reason, text);
   if (!IsRefusal(reason)) return;

@@ -298,6 +298,29 @@ TEST(PeerGapCasesTest, GapAtAnyStepOfARenewalLosesNothing) {
   }
 }
 
+TEST(PeerGapCasesTest, RenewalLosesNothingIfOnlyThePeerCanConnect) {
+  for (const NodeId id : {1, 2}) {
+    SCOPED_TRACE(id);
+    const NodeId peer = 3 - id;
+    FakeCluster cluster;
+    cluster.network.SetDelay(FakeAddress(id), FakeAddress(peer), 50 * kMs);
+    FakeNode* const sender = cluster.Add(id);
+    FakeNode* const receiver = cluster.Add(peer);
+    cluster.network.RefuseDials(FakeAddress(peer), true);
+    ASSERT_TRUE(cluster.Connect(sender, receiver));
+    sender->ChangeCertificates();
+    constexpr uint64_t kAppends = 2000;  // They take longer than tls_renew_ms.
+    for (uint64_t i = 0; i < kAppends; ++i) {
+      sender->Send(peer, 0, TestAppend(1 + i).view());
+      cluster.RunFor(20);
+    }
+    cluster.RunFor(1000);
+    EXPECT_EQ(receiver->raft.messages.size(), kAppends);
+    EXPECT_EQ(sender->raft.unreachable, 0u);
+    EXPECT_EQ(sender->Describe(peer).connects, 2u);
+  }
+}
+
 TEST(PeerGapCasesTest, CallInFlightGetsItsResponse) {
   GapPair pair(100);
   pair.cluster.network.DropPackets(FakeAddress(1), FakeAddress(2),

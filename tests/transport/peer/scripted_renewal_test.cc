@@ -60,6 +60,28 @@ TEST_F(ScriptedRenewalTest, NodeWithoutAddressAsksPeerToConnect) {
   EXPECT_EQ(Renewals(link), std::vector<bool>{true});
 }
 
+TEST_F(ScriptedRenewalTest, NodeWhoseDialsFailAsksPeerOnceAndKeepsDialing) {
+  ScriptedLink* const link = OpenWithAddress();
+  Expire(link);
+  for (size_t dials = 1; dials <= 3; ++dials) {
+    ASSERT_TRUE(RunUntil([&] { return network_.dials.size() == dials; }));
+    network_.dials.back()->Fail();
+    Settle();
+    EXPECT_EQ(Renewals(link), (std::vector<bool>{false, true}));
+  }
+}
+
+TEST_F(ScriptedRenewalTest, LateRequestToConnectDoesNotApplyToNextRenewal) {
+  ScriptedLink* const old = OpenWithAddress();
+  ScriptedLink* const link = AddLink(LinkKind::kGrpc);
+  RequestRenewal(old, /*please_dial=*/true);
+  Move(old, link, old->fence());
+  ASSERT_TRUE(RunUntil([&] { return old->closed; }));
+  RequestRenewal(link, /*please_dial=*/false);
+  RunFor(3000);
+  EXPECT_TRUE(network_.dials.empty());
+}
+
 TEST_F(ScriptedRenewalTest, LinkThatExpiresWhileOpeningIsRenewedAfterwards) {
   StartNode();
   ScriptedLink* const link = Greet(Connect());
