@@ -58,9 +58,10 @@ def codec(read: Read) -> str:
     return (
         f"**Bytes.** The codec adds {added_bytes(read, 'hawser'):g} bytes to an append with one "
         f"64-byte entry, where etcd's stream format adds {added_bytes(read, 'msgapp_v2'):g}.\n"
-        f"If a network of 100 Mbit/s is the bottleneck, Hawser's rate of such appends is {etcd} "
-        f"that of etcd's format,\nand {varints} that of a minimal TCP protocol with varints. "
-        "Larger appends gain less.\n" + caveat(load(read, FIRST), load(read, "codec")))
+        f"If a network of 100 Mbit/s is the bottleneck, Hawser sends such appends at {etcd} "
+        f"the rate of etcd's format,\nand at {varints} the rate of a minimal TCP protocol with "
+        "varints. Larger appends gain less.\n"
+        + caveat(load(read, FIRST), load(read, "codec")))
 
 
 def elections(read: Read) -> str:
