@@ -4,6 +4,7 @@
 // Runs a cluster in virtual time: first with faults, then without, when it must recover.
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <utility>
@@ -79,8 +80,8 @@ class Simulation : private FakeFaults {
   void Outage();
   void EndOutage(NodeId a, NodeId b);
   void SetRdmaOutage(NodeId a, NodeId b, bool on);
-  // Fails unless `from` has reported `to` as down.
-  void CheckReportedDown(NodeId from, NodeId to);
+  // Fails unless `from` has reported `to` as down in time, during an outage that ends at `end_ns`.
+  void CheckReportedDown(NodeId from, NodeId to, int64_t end_ns);
   // Sends messages from time to time. Fails if none has arrived until `until_ns`.
   void CheckResumes(NodeId from, NodeId to, uint64_t delivered, int64_t until_ns);
   const SimAccount* AccountOf(NodeId from, NodeId to) const;
@@ -102,6 +103,8 @@ class Simulation : private FakeFaults {
 
   SimWorld world_;
   WireWatch wire_;
+  // When a frame has last arrived during an outage, by its sender and its receiver.
+  std::map<std::pair<Address, Address>, int64_t> arrived_ns_;
   // All processes by number, and those that have not ended.
   std::vector<std::unique_ptr<SimProcess>> processes_;
   std::vector<SimProcess*> living_;

@@ -336,6 +336,7 @@ void Simulation::OnDroppedFrame(const FrameWay& way, absl::string_view frame) {
 
 void Simulation::OnArrival(const FrameWay& way, absl::string_view frame) {
   wire_.OnArrived(way, frame);
+  if (outage_) arrived_ns_[{way.from, way.to}] = world_.network.now_ns();
 }
 
 }  // namespace hawser

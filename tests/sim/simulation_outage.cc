@@ -50,9 +50,9 @@ void Simulation::Outage() {
   SetRdmaOutage(a, b, true);
   world_.network.DropPackets(FakeAddress(a), FakeAddress(b), now_ns + length_ns);
   if (length_ns > kDownNs) {
-    world_.timers.At(now_ns + kDownNs, [this, a = a, b = b] {
-      CheckReportedDown(a, b);
-      CheckReportedDown(b, a);
+    world_.timers.At(now_ns + kDownNs, [this, a = a, b = b, end_ns = now_ns + length_ns] {
+      CheckReportedDown(a, b, end_ns);
+      CheckReportedDown(b, a, end_ns);
     });
   }
   world_.timers.At(now_ns + length_ns, [this, a = a, b = b] { EndOutage(a, b); });
@@ -70,9 +70,16 @@ void Simulation::EndOutage(NodeId a, NodeId b) {
   world_.timers.At(now_ns + kResumeNs + 200 * kMs, [this] { outage_ = false; });
 }
 
-void Simulation::CheckReportedDown(NodeId from, NodeId to) {
+void Simulation::CheckReportedDown(NodeId from, NodeId to, int64_t end_ns) {
   const SimAccount* account = AccountOf(from, to);
   if (account == nullptr || account->state != PeerState::kUp) return;
+  // Frames in the network's queue still arrive after the outage has begun.
+  const int64_t due_ns = arrived_ns_[{FakeAddress(to), FakeAddress(from)}] + kDownNs;
+  if (due_ns >= end_ns) return;
+  if (due_ns > world_.network.now_ns()) {
+    world_.timers.At(due_ns, [this, from, to, end_ns] { CheckReportedDown(from, to, end_ns); });
+    return;
+  }
   world_.oracle.Fail(absl::StrCat("node ", from, " reports node ", to,
                                   " as up although nothing has arrived for ", kDownNs / kMs,
                                   " ms"));

@@ -57,6 +57,9 @@ TEST(SimulationTest, FixedSeedsPassAndCauseAllTransitions) {
 // queues. A network of 10 Mbit/s needs 20 s for them.
 TEST(SimulationTest, SeedWithFullQueuesAfterOutagesPasses) { ExpectSeedsPass(1798260327004, 1); }
 
+// Queued frames arrive for a quarter of a second after a long outage has begun.
+TEST(SimulationTest, SeedWithLongQueueBeforeOutagePasses) { ExpectSeedsPass(910882, 1); }
+
 // A node handles the messages of other peers for 5 s while a SWITCH waits to be read.
 TEST(SimulationTest, SeedWithBusyNodeDuringSwitchPasses) { ExpectSeedsPass(3005542, 1); }
 
