@@ -4,6 +4,7 @@
 #include <grpcpp/health_check_service_interface.h>
 
 #include <chrono>
+#include <future>
 #include <utility>
 
 #include "absl/strings/match.h"
@@ -17,6 +18,7 @@
 #include "admin/server/status_poller.h"
 #include "admin/server/tls_credentials.h"
 #include "base/cluster_log.h"
+#include "base/log_limiter.h"
 #include "base/monotonic.h"
 #include "base/mutex.h"
 #include "transport/link/address.h"
@@ -102,6 +104,7 @@ class AdminServer::Impl {
                  options.watcher_stalled_ms) {}
 
   ~Impl() {
+    stop_.set_value();
     // The thread that watches the certificates uses http_ and server_.
     if (certificates_ != nullptr) certificates_->StopWatching();
     http_.reset();
@@ -185,17 +188,25 @@ class AdminServer::Impl {
   void Reload() {
     if (http_ != nullptr) http_->Reload();
     const std::string before = std::exchange(trusted_cas_, certificates_->current()->set.ca);
-    if (server_ != nullptr) {
-      if (absl::StrContains(trusted_cas_, before)) return;
-      // gRPC verifies a caller only in the handshake, and cannot close single connections.
-      Log(LogLevel::kInfo, "admin: a CA may have been removed, so all callers must connect again");
-      StopGrpc();
-    }
-    if (const absl::Status status = ListenForGrpc(listen_address_).status(); !status.ok()) {
-      Log(LogLevel::kError,
-          absl::StrCat("admin: the gRPC server has stopped until the TLS files change again: ",
-                       status.message()));
-    }
+    // Text at the start of a line can disable a certificate.
+    if (absl::StrContains("\n" + trusted_cas_, "\n" + before)) return;
+    // gRPC verifies a caller only in the handshake, and cannot close single connections.
+    Log(LogLevel::kInfo, "admin: a CA may have been removed, so all callers must connect again");
+    RestartGrpc();
+  }
+
+  // Returns when a new server listens, or this object is being destroyed.
+  void RestartGrpc() {
+    if (server_ != nullptr) StopGrpc();
+    LogLimiter log;
+    do {
+      const absl::Status status = ListenForGrpc(listen_address_).status();
+      if (status.ok()) return;
+      if (log.ShouldLog(status.message())) {
+        Log(LogLevel::kError,
+            absl::StrCat("admin: ", status.message(), "; trying again every second"));
+      }
+    } while (stopped_.wait_for(std::chrono::seconds(1)) == std::future_status::timeout);
   }
 
   // gRPC can enable the health service only for the whole process, in which several servers can
@@ -259,6 +270,8 @@ class AdminServer::Impl {
   AdminService service_;
   std::unique_ptr<grpc::Server> server_;
   std::string listen_address_;
+  std::promise<void> stop_;
+  const std::future<void> stopped_ = stop_.get_future();
 };
 
 absl::StatusOr<std::unique_ptr<AdminServer>> AdminServer::Start(Transport* transport,

@@ -2,12 +2,17 @@
 
 #include <grpcpp/grpcpp.h>
 #include <gtest/gtest.h>
+#include <netinet/in.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
+#include <atomic>
 #include <chrono>
 #include <memory>
 #include <string>
 
 #include "admin/server/tls_credentials.h"
+#include "base/log.h"
 #include "tests/integration/admin_pair.h"
 #include "tests/support/test_certificates.h"
 #include "tests/support/wait_until.h"
@@ -105,6 +110,49 @@ TEST_F(AdminTlsTest, OpenConnectionWorksUntilItsCaIsRemoved) {
   EXPECT_NE(watch->Finish().error_code(), StatusCode::DEADLINE_EXCEEDED);
   EXPECT_TRUE(WaitUntil(new_ops_may_pin));
   EXPECT_EQ(Pin(old_ops.get()), StatusCode::UNAVAILABLE);
+}
+
+TEST_F(AdminTlsTest, CaThatIsCommentedOutCountsAsRemoved) {
+  const TestCa other("other ca");
+  CertificateSet node = ca_.IssueNode(1);
+  CertificateSet caller = Named(other, "ops.example.org");
+  node.ca = caller.ca = other.pem() + ca_.pem();
+  WriteCertificates(node, "admin", &options_);
+  const auto stub = StubOf(caller);
+  ASSERT_TRUE(WaitUntil([&] { return List(stub.get()) == StatusCode::OK; }));
+  node.ca.insert(0, "#");
+  WriteCertificates(node, "admin", &options_);
+  EXPECT_TRUE(WaitUntil([&] { return List(stub.get()) == StatusCode::UNAVAILABLE; }));
+}
+
+TEST_F(AdminTlsTest, PortThatIsTakenWhileCaIsReplacedIsOpenedLater) {
+  // This socket shares the port with the first server, but not with its successor.
+  const int rival = socket(AF_INET, SOCK_STREAM, 0);
+  const auto share = [rival](int on) {
+    EXPECT_EQ(setsockopt(rival, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)), 0);
+  };
+  sockaddr_in address = {};
+  address.sin_family = AF_INET;
+  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  socklen_t bytes = sizeof(address);
+  ASSERT_EQ(bind(rival, reinterpret_cast<sockaddr*>(&address), bytes), 0);
+  ASSERT_EQ(getsockname(rival, reinterpret_cast<sockaddr*>(&address), &bytes), 0);
+  options_.listen_address = "127.0.0.1:" + std::to_string(ntohs(address.sin_port));
+  share(1);
+  pair_ = std::make_unique<AdminPair>(options_);
+  share(0);
+
+  const auto failed = std::make_shared<std::atomic<bool>>(false);
+  SetLogSink([failed](const LogLine& line) {
+    if (line.text.find("cannot listen") != std::string::npos) *failed = true;
+  });
+  const TestCa next("next ca");
+  WriteCertificates(next.IssueNode(1), "admin", &options_);
+  EXPECT_TRUE(WaitUntil([&] { return failed->load(); }));
+  SetLogSink(nullptr);
+  close(rival);
+  const CertificateSet caller = next.IssueNode(2);
+  EXPECT_TRUE(WaitUntil([&] { return List(StubOf(caller).get()) == StatusCode::OK; }));
 }
 
 TEST_F(AdminTlsTest, CertificatesOfAnotherNodeAreRefusedAtStart) {
