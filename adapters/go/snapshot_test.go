@@ -155,8 +155,9 @@ func TestResultOfSendDoesNotEndSendSnapshot(t *testing.T) {
 
 func TestTwoNodesSendDataToThirdAtOnce(t *testing.T) {
 	a, b := pair(t, Handler{Endpoints: map[string]func(*Request){"put": func(r *Request) {
-		data, _ := io.ReadAll(r.File)
-		r.Respond(data[:1])
+		// With the race detector, reading all of the file can block the event loop for seconds.
+		first, _ := io.ReadAll(io.LimitReader(r.File, 1))
+		r.Respond(first)
 	}}})
 	c := create(t, 3, Handler{}, nil)
 	if err := c.SetPeer(2, b.Address()); err != nil {
