@@ -3,8 +3,8 @@
 
 // Contains every use of protected members of nuraft::raft_server. No public method lets a follower
 // grant or request a pre-vote before its election timeout, or reaches a leader's record of a
-// follower, or does the work of its threads. voter_test.cc, large_test.cc and manager_test.cc in
-// tests/adapters/nuraft check their effects.
+// follower, or does the work of its threads. voter_test.cc, large_test.cc, conflicts_test.cc and
+// manager_test.cc in tests/adapters/nuraft check their effects.
 
 #include <algorithm>
 #include <cstddef>
@@ -109,6 +109,17 @@ class NuRaftInternals {
   // in the stream, so the leader would repeat it for ever.
   void EndStream(int32_t follower) {
     if (::nuraft::peer* const peer = FindPeer(follower)) peer->reset_stream();
+  }
+
+  // Makes the next append to `follower` begin after `index`. NuRaft must then handle the rejection
+  // of the append after `rejected`, and take the last step. Ignores an outdated rejection.
+  void SkipBack(int32_t follower, uint64_t rejected, uint64_t index) {
+    ::nuraft::peer* const peer = FindPeer(follower);
+    if (peer == nullptr || index >= rejected) return;
+    const std::lock_guard<std::mutex> lock(peer->get_lock());
+    const uint64_t next = peer->get_next_log_idx();
+    if (peer->get_matched_idx() > index || next <= index || next > rejected + 1) return;
+    peer->set_next_log_idx(index + 2);
   }
 
   // Drops a snapshot of which `follower` has confirmed nothing. If appends make it needless, NuRaft

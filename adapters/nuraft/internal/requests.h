@@ -17,6 +17,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "adapters/nuraft/internal/appends.h"
+#include "adapters/nuraft/internal/conflicts.h"
 #include "adapters/nuraft/internal/forwards.h"
 #include "adapters/nuraft/internal/loop.h"
 #include "adapters/nuraft/internal/memory.h"
@@ -240,9 +241,12 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
     const bool may_accept = replica.voter->BeforeResponse(*open.request);
     if (open.append_number == 0) return response;
     replica.forwards->OnAppend(*open.request, response->get_accepted());
-    // NuRaft lets the timer run while the leader searches for the last common entry. If that takes
-    // longer than a timeout, each election begins the search again.
-    if (IsMismatch(*open.request, *response)) replica.server->restart_election_timer();
+    if (IsMismatch(*open.request, *response)) {
+      response->set_ctx(NuRaftDescribeConflict(replica.server.get(), *open.request));
+      // NuRaft lets the timer run while the leader searches for the last common entry. If that
+      // takes longer than a timeout, each election begins the search again.
+      replica.server->restart_election_timer();
+    }
     return may_accept || !response->get_accepted() ? response : nullptr;
   }
 

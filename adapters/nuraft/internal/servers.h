@@ -19,6 +19,7 @@
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
 #include "adapters/nuraft/internal/calls.h"
+#include "adapters/nuraft/internal/conflicts.h"
 #include "adapters/nuraft/internal/forwards.h"
 #include "adapters/nuraft/internal/large_responses.h"
 #include "adapters/nuraft/internal/loop.h"
@@ -216,6 +217,7 @@ class NuRaftServers {
     if (member.server == nullptr) return when_done;
     member.voter->OnLeads(request.get_term());
     member.forwards->OnLeads(request.get_term());
+    when_done = NuRaftSkipConflicts(member.server, request, std::move(when_done));
     if (!renews_lease) return when_done;
     return member.lease->Watch(member.server->get_current_params(), request, std::move(when_done));
   }

@@ -154,10 +154,11 @@ class NuRaftDifferentLogsTest : public NuRaftFastElectionTest {
     params_.with_election_timeout_lower(1000).with_election_timeout_upper(2000);
     prepare_ = [entries, entry_bytes](MemoryState* state) {
       nuraft::srv_state stored;
-      stored.set_term(3);
+      stored.set_term(3 * static_cast<nuraft::ulong>(entries));
       state->save_state(stored);
-      const int term = 4 - state->server_id();
       for (int i = 0; i < entries; ++i) {
+        // Each entry has a term of its own, so a rejection takes the leader back by only two.
+        const int term = 3 * i + 4 - state->server_id();
         auto entry = std::make_shared<nuraft::log_entry>(term, nuraft::buffer::alloc(entry_bytes));
         state->load_log_store()->append(entry);
       }
@@ -171,7 +172,7 @@ TEST_F(NuRaftDifferentLogsTest, CommitAfterManyRejections) {
     std::this_thread::sleep_for(std::chrono::milliseconds(20));
     return std::string();
   };
-  ASSERT_NO_FATAL_FAILURE(StartWith(/*entries=*/300, sizeof(int)));
+  ASSERT_NO_FATAL_FAILURE(StartWith(/*entries=*/600, sizeof(int)));
 }
 
 TEST_F(NuRaftDifferentLogsTest, CommitAfterASlowFirstAppend) {

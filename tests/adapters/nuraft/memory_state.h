@@ -14,6 +14,7 @@
 #include <mutex>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
 namespace hawser {
@@ -108,7 +109,9 @@ class MemoryLog final : public nuraft::log_store {
 // What a server stores. Survives the server. Server `id` has the port `port` + `id`.
 class MemoryState final : public nuraft::state_mgr {
  public:
-  MemoryState(int id, int servers, int port) : id_(id) {
+  // `other_log` replaces log().
+  MemoryState(int id, int servers, int port, nuraft::ptr<nuraft::log_store> other_log = nullptr)
+      : id_(id), other_log_(std::move(other_log)) {
     for (int server = 1; server <= servers; ++server) {
       config_->get_servers().push_back(std::make_shared<nuraft::srv_config>(
           server, "127.0.0.1:" + std::to_string(port + server)));
@@ -127,7 +130,9 @@ class MemoryState final : public nuraft::state_mgr {
     state_->pos(0);
     return nuraft::srv_state::deserialize(*state_);
   }
-  nuraft::ptr<nuraft::log_store> load_log_store() override { return log_; }
+  nuraft::ptr<nuraft::log_store> load_log_store() override {
+    return other_log_ != nullptr ? other_log_ : log_;
+  }
   int server_id() override { return id_; }
   MemoryLog* log() { return log_.get(); }
   void system_exit(int code) override { ADD_FAILURE() << "NuRaft gives up with code " << code; }
@@ -136,6 +141,7 @@ class MemoryState final : public nuraft::state_mgr {
 
  private:
   const int id_;
+  const nuraft::ptr<nuraft::log_store> other_log_;
   const nuraft::ptr<nuraft::cluster_config> config_ = std::make_shared<nuraft::cluster_config>();
   const nuraft::ptr<MemoryLog> log_ = std::make_shared<MemoryLog>();
   std::mutex mu_;
