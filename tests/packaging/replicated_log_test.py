@@ -112,7 +112,8 @@ class ReplicatedLogTest(unittest.TestCase):
             self.start(node)
         self.propose(1)
         self.check_logs(1, 2, 3)
-        command = f"{self.inspect} --address={self.hosts[0]}"
+        # The admin server's first copy of the status precedes the transport's start.
+        command = f'{self.inspect} --address={self.hosts[0]} >verdict && grep "3 of 3" verdict'
         self.assertIn("3 of 3",
                       self.shell(f"timeout 60 sh -c 'until {command}; do sleep .1; done'"))
 
