@@ -111,6 +111,12 @@ class NuRaftInternals {
     if (::nuraft::peer* const peer = FindPeer(follower)) peer->reset_stream();
   }
 
+  // Makes a new leader forget how far its followers matched when it last led. NuRaft would count
+  // that toward commits, although another leader can have replaced those entries.
+  void ForgetMatches() {
+    for (const auto& [id, peer] : server_.*&Access::peers_) peer->set_matched_idx(0);
+  }
+
   // Makes the next append to `follower` begin after `index`. NuRaft must then handle the rejection
   // of the append after `rejected`, and take the last step. Ignores an outdated rejection.
   void SkipBack(int32_t follower, uint64_t rejected, uint64_t index) {

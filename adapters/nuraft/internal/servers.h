@@ -215,7 +215,9 @@ class NuRaftServers {
     if (request.get_type() != ::nuraft::append_entries_request) return when_done;
     const Member member = Find(group);
     if (member.server == nullptr) return when_done;
-    member.voter->OnLeads(request.get_term());
+    if (member.voter->OnLeads(request.get_term())) {
+      NuRaftInternals(member.server.get()).ForgetMatches();
+    }
     member.forwards->OnLeads(request.get_term());
     when_done = NuRaftSkipConflicts(member.server, request, std::move(when_done));
     if (!renews_lease) return when_done;

@@ -52,6 +52,12 @@ TEST(NuRaftConflictTest, SearchEndsAtTheLastCommonEntry) {
   }
 }
 
+// Has no instances.
+struct Access : nuraft::raft_server {
+  using raft_server::get_expected_committed_log_idx;
+  using raft_server::peers_;
+};
+
 // A server of a cluster of three, with 100 entries of term 1.
 struct Replica {
   explicit Replica(int id) : state(std::make_shared<MemoryState>(id, 3, kPort, log)) {
@@ -107,9 +113,10 @@ class NuRaftConflictsTest : public testing::Test {
     replica->transport->listen(replica->raft);
   }
 
-  // Elects the leader, and expects that the follower applies its log.
-  void ExpectRepair(int rejections, int snapshots = 0) {
-    const ulong end = leader_.log->next_slot();
+  // Returns the leader's record of the follower.
+  nuraft::peer& record() const { return *(*leader_.raft.*&Access::peers_).at(2); }
+
+  void Elect() {
     Start(&follower_);
     Start(&leader_);
     ASSERT_TRUE(Until([&] {
@@ -118,7 +125,15 @@ class NuRaftConflictsTest : public testing::Test {
       }
       return false;
     }));
-    NuRaftInternals(leader_.raft.get()).Campaign();
+    NuRaftInternals raft(leader_.raft.get());
+    record().set_matched_idx(earlier_match_);
+    raft.Campaign();
+  }
+
+  // Elects the leader, and expects that the follower applies its log.
+  void ExpectRepair(int rejections, int snapshots = 0) {
+    const ulong end = leader_.log->next_slot();
+    ASSERT_NO_FATAL_FAILURE(Elect());
     ASSERT_TRUE(Until([&] { return follower_.raft->get_committed_log_idx() >= end; }));
     EXPECT_EQ(rejections, rejections_);
     EXPECT_EQ(snapshots, follower_.machine->snapshots_applied);
@@ -137,6 +152,7 @@ class NuRaftConflictsTest : public testing::Test {
   Options options_;
   nuraft::asio_service::options asio_;
   nuraft::raft_params params_;
+  ulong earlier_match_ = 0;  // What the leader remembers from an earlier term.
   std::atomic<int> rejections_{0};
   Replica leader_{1};
   Replica follower_{2};
@@ -154,7 +170,7 @@ TEST_F(NuRaftConflictsTest, FollowerSkipsItsLaterTerms) {
   ExpectRepair(/*rejections=*/2);  // The first one reports the shorter log.
 }
 
-TEST_F(NuRaftConflictsTest, SkipsInStreamMode) {
+TEST_F(NuRaftConflictsTest, StreamBeginsAfterTheSkip) {
   params_.max_log_gap_in_stream_ = 50;
   params_.max_append_size_ = 2;
   Diverge();
@@ -191,6 +207,51 @@ TEST_F(NuRaftConflictsTest, CompactedConflictNeedsASnapshot) {
   Diverge();
   leader_.Compact(300, /*term=*/2);
   ExpectRepair(/*rejections=*/2, /*snapshots=*/1);
+}
+
+TEST_F(NuRaftConflictsTest, MatchOfAnEarlierTermDoesNotPreventTheSkip) {
+  Diverge();
+  earlier_match_ = 600;
+  ExpectRepair(/*rejections=*/1);
+}
+
+TEST_F(NuRaftConflictsTest, MatchOfAnEarlierTermCommitsNothing) {
+  earlier_match_ = 600;
+  follower_.log->writes.SetClosed(true);
+  Elect();
+  EXPECT_TRUE(Until([&] { return follower_.log->writes.waiting() > 0; }));
+  const NuRaftInternals locked(leader_.raft.get());
+  EXPECT_LE((*leader_.raft.*&Access::get_expected_committed_log_idx)(), 100u);
+  follower_.log->writes.SetClosed(false);
+}
+
+TEST_F(NuRaftConflictsTest, OutdatedRejectionSkipsNothing) {
+  Start(&leader_);
+  NuRaftInternals raft(leader_.raft.get());
+  const auto next_after_skip = [&](ulong matched, ulong next) {
+    record().set_matched_idx(matched);
+    record().set_next_log_idx(next);
+    raft.SkipBack(2, /*rejected=*/90, /*index=*/50);
+    return record().get_next_log_idx();
+  };
+  EXPECT_EQ(52u, next_after_skip(0, 91));
+  EXPECT_EQ(52u, next_after_skip(0, 51));  // A repetition must not go further back.
+  EXPECT_EQ(61u, next_after_skip(60, 61));
+  EXPECT_EQ(40u, next_after_skip(0, 40));
+  EXPECT_EQ(95u, next_after_skip(0, 95));
+}
+
+TEST_F(NuRaftConflictsTest, PositionsBeyondTheRejectedOneAreIgnored) {
+  asio_.read_resp_meta_ = [this](const nuraft::asio_service::meta_cb_params& params,
+                                 const std::string&) {
+    const NuRaftConflict nonsense[] = {{0, UINT64_MAX, 1}, {UINT64_MAX, 0, 1}};
+    if (params.resp_->get_ctx() != nullptr && rejections_ < 2) {
+      params.resp_->set_ctx(nonsense[rejections_].Encode());
+    }
+    return true;
+  };
+  Diverge();
+  ExpectRepair(/*rejections=*/3);
 }
 
 // The adapters of earlier releases pass the context on.
