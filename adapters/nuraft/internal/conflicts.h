@@ -13,9 +13,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <libnuraft/nuraft.hxx>
-#include <memory>
 #include <optional>
-#include <utility>
 
 #include "adapters/nuraft/internals.h"
 
@@ -82,29 +80,6 @@ inline ::nuraft::ptr<::nuraft::buffer> NuRaftDescribeConflict(::nuraft::raft_ser
   NuRaftConflict conflict = {applied, rejected - 1, append.get_last_log_term()};
   conflict.Narrow(follower->get_log_store().get());
   return conflict.Encode();
-}
-
-// Returns the handler for `append`, which `leader` is about to send.
-inline ::nuraft::rpc_handler NuRaftSkipConflicts(std::weak_ptr<::nuraft::raft_server> leader,
-                                                 const ::nuraft::req_msg& append,
-                                                 ::nuraft::rpc_handler when_done) {
-  return [leader = std::move(leader), follower = append.get_dst(), term = append.get_term(),
-          rejected = append.get_last_log_idx(),
-          when_done = std::move(when_done)](::nuraft::ptr<::nuraft::resp_msg>& response,
-                                            ::nuraft::ptr<::nuraft::rpc_exception>& error) {
-    auto conflict = response == nullptr ? std::nullopt : NuRaftConflict::Of(*response);
-    const auto server = conflict.has_value() ? leader.lock() : nullptr;
-    if (server == nullptr) return when_done(response, error);
-    response->set_ctx(nullptr);
-    // No other thread may send an append before NuRaft has handled the rejection.
-    NuRaftInternals raft(server.get());
-    const bool leads = !NuRaftInternals::HasEnded(*server) && server->get_term() == term;
-    if (leads && conflict->last_index < rejected) {
-      conflict->Narrow(server->get_log_store().get());
-      raft.SkipBack(follower, rejected, conflict->last_index);
-    }
-    when_done(response, error);
-  };
 }
 
 }  // namespace hawser

@@ -18,8 +18,8 @@
 #include "absl/strings/string_view.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
+#include "adapters/nuraft/internal/append_responses.h"
 #include "adapters/nuraft/internal/calls.h"
-#include "adapters/nuraft/internal/conflicts.h"
 #include "adapters/nuraft/internal/forwards.h"
 #include "adapters/nuraft/internal/large_responses.h"
 #include "adapters/nuraft/internal/loop.h"
@@ -219,7 +219,7 @@ class NuRaftServers {
       NuRaftInternals(member.server.get()).ForgetMatches();
     }
     member.forwards->OnLeads(request.get_term());
-    when_done = NuRaftSkipConflicts(member.server, request, std::move(when_done));
+    when_done = NuRaftAppendHandler(member.server, request, std::move(when_done));
     if (!renews_lease) return when_done;
     return member.lease->Watch(member.server->get_current_params(), request, std::move(when_done));
   }

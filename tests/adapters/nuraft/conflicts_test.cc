@@ -56,6 +56,7 @@ TEST(NuRaftConflictTest, SearchEndsAtTheLastCommonEntry) {
 struct Access : nuraft::raft_server {
   using raft_server::get_expected_committed_log_idx;
   using raft_server::peers_;
+  using raft_server::update_term;
 };
 
 // A server of a cluster of three, with 100 entries of term 1.
@@ -223,6 +224,21 @@ TEST_F(NuRaftConflictsTest, MatchOfAnEarlierTermCommitsNothing) {
   const NuRaftInternals locked(leader_.raft.get());
   EXPECT_LE((*leader_.raft.*&Access::get_expected_committed_log_idx)(), 100u);
   follower_.log->writes.SetClosed(false);
+}
+
+TEST_F(NuRaftConflictsTest, LateAcknowledgementOfAnEarlierTermCommitsNothing) {
+  follower_.log->writes.SetClosed(true);
+  Elect();
+  EXPECT_TRUE(Until([&] { return follower_.log->writes.waiting() > 0; }));
+  {
+    const NuRaftInternals locked(leader_.raft.get());
+    (*leader_.raft.*&Access::update_term)(20);
+  }
+  follower_.log->writes.SetClosed(false);
+  ASSERT_TRUE(Until([&] { return !record().is_busy(); }));
+  const NuRaftInternals locked(leader_.raft.get());
+  EXPECT_EQ(0u, leader_.raft->get_target_committed_log_idx());
+  EXPECT_FALSE(record().need_to_reconnect());
 }
 
 TEST_F(NuRaftConflictsTest, OutdatedRejectionSkipsNothing) {
