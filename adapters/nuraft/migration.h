@@ -164,7 +164,8 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
       const bool connected = *use_hawser_ && hawser_->Connect(request->get_dst(), endpoint_);
       if (connected) return hawser_client_->send(request, when_done, timeout_ms);
       if (const ::nuraft::ptr<::nuraft::rpc_client> client = AsioClient()) {
-        ::nuraft::rpc_handler watched = view_->Watch(request->get_dst(), when_done);
+        ::nuraft::rpc_handler watched =
+            view_->Watch(request->get_dst(), hawser_->servers_.OnStockSend(*request, when_done));
         return client->send(request, watched, timeout_ms);
       }
       ::nuraft::ptr<::nuraft::resp_msg> no_response;

@@ -119,17 +119,15 @@ class NuRaftVoter : public std::enable_shared_from_this<NuRaftVoter> {
     if (--unhandled_ == 0 && loss_.has_value()) Schedule(&NuRaftVoter::Forget, 0);
   }
 
-  // Notes that the server sends an append as the leader of `term`. Returns true for the first one.
-  bool OnLeads(uint64_t term) {
+  // Notes that the server sends an append as the leader of `term`.
+  void OnLeads(uint64_t term) {
     FollowConfiguration();
     const std::lock_guard<std::mutex> lock(mu_);
-    if (term <= term_) return false;
+    if (term <= term_) return;
     Follow(options_.node_id, term);
     forgotten_ = false;
-    if (options_.fast_election != FastElection::kOff) {
-      Schedule(&NuRaftVoter::WatchLease, server_->get_current_params().heart_beat_interval_);
-    }
-    return true;
+    if (options_.fast_election == FastElection::kOff) return;
+    Schedule(&NuRaftVoter::WatchLease, server_->get_current_params().heart_beat_interval_);
   }
 
   void OnLeaderLost(const LeaderLoss& loss) {

@@ -63,6 +63,7 @@ class NuRaftServers {
       added.server = server;
       added.voter = std::make_shared<NuRaftVoter>(&options_, transport_, group, server, timers);
       added.forwards = std::make_shared<NuRaftForwards>(&options_, transport_, server, own_timers_);
+      added.responses = std::make_shared<NuRaftAppendResponses>(server);
       added.lease = std::make_shared<NuRaftReadLease>(&options_);
       if (options_.fast_election != FastElection::kOff) Remember(server);
     }
@@ -215,13 +216,19 @@ class NuRaftServers {
     if (request.get_type() != ::nuraft::append_entries_request) return when_done;
     const Member member = Find(group);
     if (member.server == nullptr) return when_done;
-    if (member.voter->OnLeads(request.get_term())) {
-      NuRaftInternals(member.server.get()).ForgetMatches();
-    }
+    member.voter->OnLeads(request.get_term());
     member.forwards->OnLeads(request.get_term());
-    when_done = NuRaftAppendHandler(member.server, request, std::move(when_done));
+    when_done = member.responses->Guard(request, std::move(when_done));
     if (!renews_lease) return when_done;
     return member.lease->Watch(member.server->get_current_params(), request, std::move(when_done));
+  }
+  // Like OnSend, for a request that NuRaftMigration sends over NuRaft's transport.
+  ::nuraft::rpc_handler OnStockSend(const ::nuraft::req_msg& request,
+                                    ::nuraft::rpc_handler when_done) const {
+    if (request.get_type() != ::nuraft::append_entries_request) return when_done;
+    const std::shared_ptr<NuRaftAppendResponses> responses = Find(/*group=*/0).responses;
+    if (responses == nullptr) return when_done;
+    return responses->Guard(request, std::move(when_done));
   }
   // Must be called in rpc_client::send for each object of a snapshot, because NuRaft has then
   // finished reading it, and holds no lock of the peer. For `overlapped`, see NuRaftOpenRequests.
@@ -271,7 +278,8 @@ class NuRaftServers {
   using WeakServer = std::weak_ptr<::nuraft::raft_server>;
 
   struct Member : NuRaftReplica {
-    std::shared_ptr<NuRaftReadLease> lease;  // Null without a server.
+    std::shared_ptr<NuRaftAppendResponses> responses;  // Null without a server.
+    std::shared_ptr<NuRaftReadLease> lease;            // Null without a server.
     std::shared_ptr<NuRaftRequests> requests;
   };
 

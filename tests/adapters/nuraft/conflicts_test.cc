@@ -1,4 +1,5 @@
-// Tests how a leader finds the last entry that it has in common with a follower.
+// Tests how a leader finds the last entry that it has in common with a follower, and that it
+// does not rely on earlier terms for that.
 
 #include "hawser/adapters/nuraft/internal/conflicts.h"
 
@@ -54,8 +55,10 @@ TEST(NuRaftConflictTest, SearchEndsAtTheLastCommonEntry) {
 
 // Has no instances.
 struct Access : nuraft::raft_server {
+  using raft_server::become_leader;
   using raft_server::get_expected_committed_log_idx;
   using raft_server::peers_;
+  using raft_server::srv_to_leave_;
   using raft_server::update_term;
 };
 
@@ -226,21 +229,6 @@ TEST_F(NuRaftConflictsTest, MatchOfAnEarlierTermCommitsNothing) {
   follower_.log->writes.SetClosed(false);
 }
 
-TEST_F(NuRaftConflictsTest, LateAcknowledgementOfAnEarlierTermCommitsNothing) {
-  follower_.log->writes.SetClosed(true);
-  Elect();
-  EXPECT_TRUE(Until([&] { return follower_.log->writes.waiting() > 0; }));
-  {
-    const NuRaftInternals locked(leader_.raft.get());
-    (*leader_.raft.*&Access::update_term)(20);
-  }
-  follower_.log->writes.SetClosed(false);
-  ASSERT_TRUE(Until([&] { return !record().is_busy(); }));
-  const NuRaftInternals locked(leader_.raft.get());
-  EXPECT_EQ(0u, leader_.raft->get_target_committed_log_idx());
-  EXPECT_FALSE(record().need_to_reconnect());
-}
-
 TEST_F(NuRaftConflictsTest, OutdatedRejectionSkipsNothing) {
   Start(&leader_);
   NuRaftInternals raft(leader_.raft.get());
@@ -282,6 +270,53 @@ TEST_F(NuRaftConflictsTest, NuRaftIgnoresAContextThatTheAdapterDoesNotKnow) {
   };
   Diverge();
   ExpectRepair(/*rejections=*/500);
+}
+
+// The follower acknowledges the first append when its leader is in a later term.
+class NuRaftLateResponseTest : public NuRaftConflictsTest {
+ protected:
+  void SetUp() override {
+    follower_.log->writes.SetClosed(true);
+    ASSERT_NO_FATAL_FAILURE(Elect());
+    ASSERT_TRUE(Until([&] { return follower_.log->writes.waiting() > 0; }));
+    const NuRaftInternals locked(leader_.raft.get());
+    (*leader_.raft.*&Access::update_term)(20);
+    peer_ = (*leader_.raft.*&Access::peers_).at(2);
+  }
+  void TearDown() override { follower_.log->writes.SetClosed(false); }
+
+  void ExpectNoCommit() {
+    follower_.log->writes.SetClosed(false);
+    ASSERT_TRUE(Until([&] { return !peer_->is_busy(); }));
+    const NuRaftInternals locked(leader_.raft.get());
+    EXPECT_EQ(0u, leader_.raft->get_target_committed_log_idx());
+  }
+
+  ptr<nuraft::peer> peer_;
+};
+
+TEST_F(NuRaftLateResponseTest, FormerLeaderKeepsItsClient) {
+  ExpectNoCommit();
+  EXPECT_FALSE(peer_->need_to_reconnect());
+}
+
+TEST_F(NuRaftLateResponseTest, ReelectedLeaderKeepsItsPosition) {
+  {
+    const NuRaftInternals locked(leader_.raft.get());
+    (*leader_.raft.*&Access::become_leader)();
+  }
+  ExpectNoCommit();
+  EXPECT_EQ(102u, peer_->get_next_log_idx());
+}
+
+TEST_F(NuRaftLateResponseTest, FormerLeaderFinishesARemoval) {
+  {
+    const NuRaftInternals locked(leader_.raft.get());
+    *leader_.raft.*&Access::srv_to_leave_ = peer_;
+    peer_->step_down();
+  }
+  ExpectNoCommit();
+  EXPECT_EQ(nullptr, *leader_.raft.*&Access::srv_to_leave_);
 }
 
 }  // namespace
