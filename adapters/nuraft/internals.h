@@ -117,6 +117,15 @@ class NuRaftInternals {
     for (const auto& [id, peer] : server_.*&Access::peers_) peer->set_matched_idx(0);
   }
 
+  // True if NuRaft would use the `response` to an append only to finish the removal of its sender.
+  // Until then, it does not count that server's votes, even if the server is added again.
+  bool OnlyFinishesRemoval(const ::nuraft::resp_msg& response) const {
+    const auto& leaving = server_.*&Access::srv_to_leave_;
+    return leaving != nullptr && leaving.get() == FindPeer(response.get_src()) &&
+           leaving->is_stepping_down() && response.get_accepted() &&
+           response.get_next_idx() > server_.*&Access::srv_to_leave_target_idx_;
+  }
+
   // Makes the next append to `follower` begin after `index`. NuRaft must then handle the rejection
   // of the append after `rejected`, and take the last step. Ignores an outdated rejection.
   void SkipBack(int32_t follower, uint64_t rejected, uint64_t index) {
@@ -161,6 +170,8 @@ class NuRaftInternals {
     using raft_server::peers_;
     using raft_server::request_prevote;
     using raft_server::sm_commit_paused_;
+    using raft_server::srv_to_leave_;
+    using raft_server::srv_to_leave_target_idx_;
     using raft_server::steps_to_down_;
     using raft_server::stopping_;
     using raft_server::target_priority_;

@@ -19,8 +19,8 @@ namespace hawser {
 // would count an old acknowledgement for the entries that have its indexes now, even as a follower.
 // Each raft_server has one instance from listen to shutdown. Open appends keep neither alive.
 //
-// Threads: Guard and its handlers can be called on any thread. They take NuRaft's lock, which
-// NuRaft holds when it sends an append, and takes for each response anyway.
+// Threads: Guard and its handlers can be called on any thread. They take NuRaft's lock, as
+// NuRaft does for each append and each response.
 class NuRaftAppendResponses : public std::enable_shared_from_this<NuRaftAppendResponses> {
  public:
   explicit NuRaftAppendResponses(::nuraft::ptr<::nuraft::raft_server> server)
@@ -40,10 +40,14 @@ class NuRaftAppendResponses : public std::enable_shared_from_this<NuRaftAppendRe
       if (self == nullptr) return when_done(response, error);
       // No other thread may change the term or send an append until NuRaft has the response.
       NuRaftInternals raft(self->server_.get());
-      if (self->server_->get_term() > term) {
-        response = self->WithoutAcknowledgement(*response);
-      } else {
+      if (self->server_->get_term() <= term) {
         self->FollowHint(&raft, index, response.get());
+      } else if (!raft.OnlyFinishesRemoval(*response)) {
+        // This only ends the request. After an error, NuRaft would drop the client. After a
+        // rejection by a joining server, even a follower would add a configuration to its log.
+        response =
+            std::make_shared<::nuraft::resp_msg>(response->get_term(), ::nuraft::ping_response,
+                                                 response->get_src(), response->get_dst());
       }
       when_done(response, error);
     };
@@ -51,16 +55,6 @@ class NuRaftAppendResponses : public std::enable_shared_from_this<NuRaftAppendRe
 
  private:
   using Response = ::nuraft::ptr<::nuraft::resp_msg>;
-
-  // A leader gets a ping_response, which leaves its position in the log alone. A former leader gets
-  // a rejection, with which it still finishes a server's removal. An error would drop the client.
-  Response WithoutAcknowledgement(const ::nuraft::resp_msg& late) const {
-    const bool leads = server_->get_leader() == server_->get_id();
-    const auto type = leads ? ::nuraft::ping_response : ::nuraft::append_entries_response;
-    return std::make_shared<::nuraft::resp_msg>(late.get_term(), type, late.get_src(),
-                                                late.get_dst(), late.get_next_idx(),
-                                                /*accepted=*/false);
-  }
 
   // Takes the hint, if any, out of the `response` to the append after `index`.
   void FollowHint(NuRaftInternals* raft, uint64_t index, ::nuraft::resp_msg* response) const {

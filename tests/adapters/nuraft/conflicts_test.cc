@@ -56,6 +56,7 @@ TEST(NuRaftConflictTest, SearchEndsAtTheLastCommonEntry) {
 // Has no instances.
 struct Access : nuraft::raft_server {
   using raft_server::become_leader;
+  using raft_server::config_changing_;
   using raft_server::get_expected_committed_log_idx;
   using raft_server::peers_;
   using raft_server::srv_to_leave_;
@@ -307,6 +308,17 @@ TEST_F(NuRaftLateResponseTest, ReelectedLeaderKeepsItsPosition) {
   }
   ExpectNoCommit();
   EXPECT_EQ(102u, peer_->get_next_log_idx());
+}
+
+TEST_F(NuRaftLateResponseTest, FormerLeaderDoesNotPromoteAJoiningServer) {
+  {
+    const NuRaftInternals locked(leader_.raft.get());
+    leader_.raft->get_srv_config(2)->set_new_joiner(true);
+    *leader_.raft.*&Access::config_changing_ = false;
+  }
+  ASSERT_TRUE(peer_->get_config().is_new_joiner());
+  ExpectNoCommit();
+  EXPECT_EQ(101u, leader_.raft->get_last_log_idx());
 }
 
 TEST_F(NuRaftLateResponseTest, FormerLeaderFinishesARemoval) {

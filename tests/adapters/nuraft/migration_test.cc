@@ -106,6 +106,23 @@ class NuRaftMigrationTest : public testing::Test {
   Clock::duration longest_pause_{};
 };
 
+TEST_F(NuRaftMigrationTest, LateResponseOfAStockServerOnlyEndsItsRequest) {
+  ASSERT_EQ(absl::OkStatus(), servers_[0]->Start(Kind::kMigration));
+  ASSERT_EQ(absl::OkStatus(), servers_[1]->Start(Kind::kAsio));
+  ASSERT_TRUE(Until([&] { return Leader() != nullptr; }));
+  const auto clients = NuRaftInternals::ContextOf(servers_[0]->raft().get()).rpc_cli_factory_;
+  const auto client = clients->create_client("127.0.0.1:" + std::to_string(kPort + 2));
+  auto append =
+      std::make_shared<nuraft::req_msg>(/*term=*/0, nuraft::append_entries_request, 1, 2, 0, 0, 0);
+  const auto type = std::make_shared<std::atomic<int>>(0);
+  nuraft::rpc_handler done = [type](ptr<nuraft::resp_msg>& response, ptr<nuraft::rpc_exception>&) {
+    *type = response == nullptr ? -1 : response->get_type();
+  };
+  client->send(append, done);
+  ASSERT_TRUE(Until([&] { return *type != 0; }));
+  EXPECT_EQ(nuraft::ping_response, *type);
+}
+
 TEST(NuRaftAsioProbeTest, ReleasedSignatureReportsNoSslByDefault) {
   nuraft::asio_service asio;
   EXPECT_FALSE(NuRaftAsioProbe::ReportsSsl(&asio, /*port=*/0));
