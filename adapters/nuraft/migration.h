@@ -19,6 +19,7 @@
 //   ...
 //   server->shutdown();
 //   (*transport)->shutdown();
+//   asio->stop();
 
 #include <atomic>
 #include <cstdint>
@@ -136,6 +137,7 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
     hawser_->stop();
   }
   void shutdown() override {
+    listener_->stop();  // Otherwise, it would accept connections without a server, and crash.
     listener_->shutdown();
     hawser_->shutdown();
   }

@@ -123,6 +123,18 @@ TEST_F(NuRaftMigrationTest, LateResponseOfAStockServerOnlyEndsItsRequest) {
   EXPECT_EQ(nuraft::ping_response, *type);
 }
 
+TEST_F(NuRaftMigrationTest, ShutdownClosesTheStockPort) {
+  const auto asio = std::make_shared<nuraft::asio_service>();
+  const auto state = std::make_shared<MemoryState>(1, kServers, kPort);
+  ptr<nuraft::logger> no_logger;
+  const auto migration = NuRaftMigration::Create(servers_[0]->options, state, asio,
+                                                 servers_[0]->asio_options, no_logger)
+                             .value();
+  EXPECT_EQ(nullptr, asio->create_rpc_listener(kPort + 1, no_logger));
+  migration->shutdown();
+  EXPECT_NE(nullptr, asio->create_rpc_listener(kPort + 1, no_logger));
+}
+
 TEST(NuRaftAsioProbeTest, ReleasedSignatureReportsNoSslByDefault) {
   nuraft::asio_service asio;
   EXPECT_FALSE(NuRaftAsioProbe::ReportsSsl(&asio, /*port=*/0));
