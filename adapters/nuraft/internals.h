@@ -117,13 +117,18 @@ class NuRaftInternals {
     for (const auto& [id, peer] : server_.*&Access::peers_) peer->set_matched_idx(0);
   }
 
-  // True if NuRaft would use the `response` to an append only to finish the removal of its sender.
-  // Until then, it does not count that server's votes, even if the server is added again.
-  bool OnlyFinishesRemoval(const ::nuraft::resp_msg& response) const {
-    const auto& leaving = server_.*&Access::srv_to_leave_;
-    return leaving != nullptr && leaving.get() == FindPeer(response.get_src()) &&
-           leaving->is_stepping_down() && response.get_accepted() &&
-           response.get_next_idx() > server_.*&Access::srv_to_leave_target_idx_;
+  // Forgets a removed server if NuRaft would do so for its `response` to an append. Until then,
+  // NuRaft does not count that server's votes, even if the server is added again.
+  void FinishRemoval(const ::nuraft::resp_msg& response) {
+    if (HasEnded(server_)) return;
+    const ::nuraft::ptr<::nuraft::peer> leaving = server_.*&Access::srv_to_leave_;
+    if (leaving == nullptr || leaving->get_id() != response.get_src()) return;
+    const uint64_t removed_at = server_.*&Access::srv_to_leave_target_idx_;
+    if (!leaving->is_stepping_down() || response.get_next_idx() <= removed_at) return;
+    if (FindPeer(leaving->get_id()) == leaving.get()) {
+      (server_.*&Access::remove_peer_from_peers)(leaving);
+    }
+    (server_.*&Access::reset_srv_to_leave)();
   }
 
   // Makes the next append to `follower` begin after `index`. NuRaft must then handle the rejection
@@ -168,7 +173,9 @@ class NuRaftInternals {
     using raft_server::my_priority_;
     using raft_server::out_of_log_range_;
     using raft_server::peers_;
+    using raft_server::remove_peer_from_peers;
     using raft_server::request_prevote;
+    using raft_server::reset_srv_to_leave;
     using raft_server::sm_commit_paused_;
     using raft_server::srv_to_leave_;
     using raft_server::srv_to_leave_target_idx_;

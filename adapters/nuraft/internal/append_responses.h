@@ -42,14 +42,14 @@ class NuRaftAppendResponses : public std::enable_shared_from_this<NuRaftAppendRe
       NuRaftInternals raft(self->server_.get());
       if (self->server_->get_term() <= term) {
         self->FollowHint(&raft, index, response.get());
-      } else if (!raft.OnlyFinishesRemoval(*response)) {
-        // This only ends the request. After an error, NuRaft would drop the client. After a
-        // rejection by a joining server, even a follower would add a configuration to its log.
-        response =
-            std::make_shared<::nuraft::resp_msg>(response->get_term(), ::nuraft::ping_response,
-                                                 response->get_src(), response->get_dst());
+        return when_done(response, error);
       }
-      when_done(response, error);
+      // This only ends the request. After an error, NuRaft would drop the client. After a rejection
+      // by a joining server, even a follower would add a configuration to its log.
+      auto ping = std::make_shared<::nuraft::resp_msg>(
+          response->get_term(), ::nuraft::ping_response, response->get_src(), response->get_dst());
+      when_done(ping, error);
+      raft.FinishRemoval(*response);
     };
   }
 

@@ -331,5 +331,17 @@ TEST_F(NuRaftLateResponseTest, FormerLeaderFinishesARemoval) {
   EXPECT_EQ(nullptr, *leader_.raft.*&Access::srv_to_leave_);
 }
 
+TEST_F(NuRaftLateResponseTest, RejectionFinishesARemovalToo) {
+  NuRaftInternals raft(leader_.raft.get());
+  *leader_.raft.*&Access::srv_to_leave_ = peer_;
+  const nuraft::resp_msg rejection(20, nuraft::append_entries_response, 2, 1, /*next_idx=*/101);
+  raft.FinishRemoval(rejection);
+  EXPECT_EQ(peer_, *leader_.raft.*&Access::srv_to_leave_);  // It has not been sent the commit yet.
+  peer_->step_down();
+  raft.FinishRemoval(rejection);
+  EXPECT_EQ(nullptr, *leader_.raft.*&Access::srv_to_leave_);
+  EXPECT_EQ(0u, (*leader_.raft.*&Access::peers_).count(2));
+}
+
 }  // namespace
 }  // namespace hawser
