@@ -117,18 +117,14 @@ class NuRaftInternals {
     for (const auto& [id, peer] : server_.*&Access::peers_) peer->set_matched_idx(0);
   }
 
-  // Forgets a removed server if NuRaft would do so for its `response` to an append. Until then,
-  // NuRaft does not count that server's votes, even if the server is added again.
-  void FinishRemoval(const ::nuraft::resp_msg& response) {
+  // Forgets the server that this one has removed as a leader, if a later configuration has dropped
+  // its peer. NuRaft would never count that server's votes, even if the server is added again.
+  void FinishRemoval() {
     if (HasEnded(server_)) return;
-    const ::nuraft::ptr<::nuraft::peer> leaving = server_.*&Access::srv_to_leave_;
-    if (leaving == nullptr || leaving->get_id() != response.get_src()) return;
-    const uint64_t removed_at = server_.*&Access::srv_to_leave_target_idx_;
-    if (!leaving->is_stepping_down() || response.get_next_idx() <= removed_at) return;
-    if (FindPeer(leaving->get_id()) == leaving.get()) {
-      (server_.*&Access::remove_peer_from_peers)(leaving);
+    const ::nuraft::peer* const leaving = (server_.*&Access::srv_to_leave_).get();
+    if (leaving != nullptr && leaving != FindPeer(leaving->get_id())) {
+      (server_.*&Access::reset_srv_to_leave)();
     }
-    (server_.*&Access::reset_srv_to_leave)();
   }
 
   // Makes the next append to `follower` begin after `index`. NuRaft must then handle the rejection
@@ -173,12 +169,10 @@ class NuRaftInternals {
     using raft_server::my_priority_;
     using raft_server::out_of_log_range_;
     using raft_server::peers_;
-    using raft_server::remove_peer_from_peers;
     using raft_server::request_prevote;
     using raft_server::reset_srv_to_leave;
     using raft_server::sm_commit_paused_;
     using raft_server::srv_to_leave_;
-    using raft_server::srv_to_leave_target_idx_;
     using raft_server::steps_to_down_;
     using raft_server::stopping_;
     using raft_server::target_priority_;

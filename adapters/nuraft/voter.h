@@ -69,6 +69,7 @@ class NuRaftVoter : public std::enable_shared_from_this<NuRaftVoter> {
     const std::lock_guard<std::mutex> lock(mu_);
     ::nuraft::ptr<::nuraft::cluster_config> config = server_->get_config();
     if (timers_ == nullptr || config == config_) return;
+    if (config_ != nullptr) Schedule(&NuRaftVoter::FinishRemoval, 0);
     config_ = std::move(config);
     const bool is_member = config_->get_server(server_->get_id()) != nullptr;
     if (!is_member) leader_ = 0;  // The transport forgets it as well.
@@ -184,6 +185,8 @@ class NuRaftVoter : public std::enable_shared_from_this<NuRaftVoter> {
         });
     timers_->schedule(task, static_cast<int32_t>(delay_ms));
   }
+
+  void FinishRemoval(uint64_t /*term*/) { NuRaftInternals(server_.get()).FinishRemoval(); }
 
   // Returns the time since the last response to a leader, if that can have renewed a lease.
   // Requires mu_.

@@ -49,7 +49,6 @@ class NuRaftAppendResponses : public std::enable_shared_from_this<NuRaftAppendRe
       auto ping = std::make_shared<::nuraft::resp_msg>(
           response->get_term(), ::nuraft::ping_response, response->get_src(), response->get_dst());
       when_done(ping, error);
-      raft.FinishRemoval(*response);
     };
   }
 

@@ -59,6 +59,7 @@ struct Access : nuraft::raft_server {
   using raft_server::config_changing_;
   using raft_server::get_expected_committed_log_idx;
   using raft_server::peers_;
+  using raft_server::reconfigure;
   using raft_server::srv_to_leave_;
   using raft_server::update_term;
 };
@@ -321,26 +322,22 @@ TEST_F(NuRaftLateResponseTest, FormerLeaderDoesNotPromoteAJoiningServer) {
   EXPECT_EQ(101u, leader_.raft->get_last_log_idx());
 }
 
-TEST_F(NuRaftLateResponseTest, FormerLeaderFinishesARemoval) {
-  {
-    const NuRaftInternals locked(leader_.raft.get());
-    *leader_.raft.*&Access::srv_to_leave_ = peer_;
-    peer_->step_down();
-  }
+TEST_F(NuRaftLateResponseTest, NextConfigurationFinishesARemoval) {
   ExpectNoCommit();
-  EXPECT_EQ(nullptr, *leader_.raft.*&Access::srv_to_leave_);
-}
-
-TEST_F(NuRaftLateResponseTest, RejectionFinishesARemovalToo) {
-  NuRaftInternals raft(leader_.raft.get());
-  *leader_.raft.*&Access::srv_to_leave_ = peer_;
-  const nuraft::resp_msg rejection(20, nuraft::append_entries_response, 2, 1, /*next_idx=*/101);
-  raft.FinishRemoval(rejection);
-  EXPECT_EQ(peer_, *leader_.raft.*&Access::srv_to_leave_);  // It has not been sent the commit yet.
-  peer_->step_down();
-  raft.FinishRemoval(rejection);
-  EXPECT_EQ(nullptr, *leader_.raft.*&Access::srv_to_leave_);
-  EXPECT_EQ(0u, (*leader_.raft.*&Access::peers_).count(2));
+  ptr<nuraft::peer>& leaving = *leader_.raft.*&Access::srv_to_leave_;
+  {
+    NuRaftInternals raft(leader_.raft.get());
+    leaving = peer_;
+    raft.FinishRemoval();
+    EXPECT_EQ(peer_, leaving);
+    const auto config = std::make_shared<nuraft::cluster_config>();
+    for (const int id : {1, 3}) config->get_servers().push_back(leader_.raft->get_srv_config(id));
+    (*leader_.raft.*&Access::reconfigure)(config);
+  }
+  EXPECT_TRUE(Until([&] {
+    const NuRaftInternals locked(leader_.raft.get());
+    return leaving == nullptr;
+  }));
 }
 
 }  // namespace
