@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <string>
 
+#include "absl/status/status.h"
 #include "absl/strings/string_view.h"
 #include "absl/types/span.h"
 #include "base/clock.h"
@@ -273,6 +274,10 @@ class LinkProvider {
   // Starts to connect to `address`. The result is reported to `events` after Dial has returned,
   // with OnLinkUp or OnLinkDown.
   virtual Link* Dial(const std::string& address, LinkEvents* events) = 0;
+
+  // Returns Unauthenticated if the certificate files have changed since `identity` was verified,
+  // and the new ones refuse it.
+  virtual absl::Status Reverify(LinkIdentity* identity) const { return absl::OkStatus(); }
 
   // Closes all links and the listener immediately, without events.
   virtual void Shutdown() = 0;

@@ -29,6 +29,9 @@ constexpr int64_t kProbeNsMin = 250 * kMs;
 // this limit. The kernel may need seconds to find out which packet sizes the path supports.
 constexpr int64_t kPatienceNsMax = 16000 * kMs;
 constexpr int64_t kPatienceForgottenNs = 60000 * kMs;
+// A peer that ends a stream closes both links. The RDMA link gets this time to deliver its last
+// acknowledgements and the reason.
+constexpr int64_t kGoodbyeNs = 500 * kMs;
 
 Dialer DialerOf(const Options& options, uint64_t seed) {
   return Dialer(options.tuning.redial_delay_ms_min * kMs, options.tuning.redial_delay_ms_max * kMs,
@@ -153,6 +156,7 @@ void LinkSet::OnMoved(const Session* opener) {
   EndDialing(opener);
   Session* const grpc = link(LinkKind::kGrpc);
   if (grpc->role.replacement.doubtful_ && !grpc->gap().late()) ExtendPatience();
+  identity_ = grpc->frames().link()->identity();
   grpc->gap().OnMoved();
   grpc->role.replacement.doubtful_ = false;
 }
@@ -166,15 +170,19 @@ void LinkSet::Add(Session* link) {
     renewal_ns_ = 0;
   }
   links_[index] = link;
+  if (link->kind() == LinkKind::kGrpc) identity_ = link->frames().link()->identity();
   remote_incarnation_ = link->remote_hello().incarnation;
   rdma_only_ = turn_->options().link_policy == LinkPolicy::kRdma ||
                (link->remote_hello().features_required & kFeatureRdmaOnly) != 0;
 }
 
-bool LinkSet::Remove(const Session* link) {
+bool LinkSet::Remove(const Session* link, CloseReason reason) {
   const bool retiring = links_[kRetiring] == link;
   links_[retiring ? kRetiring : IndexOf(link->kind())] = nullptr;
-  if (link->kind() == LinkKind::kGrpc && !retiring) renewal_ns_ = 0;
+  if (link->kind() == LinkKind::kGrpc && !retiring) {
+    renewal_ns_ = 0;
+    trusted_until_ns_ = reason == CloseReason::kLinkError ? 0 : turn_->now_ns() + kGoodbyeNs;
+  }
   follow_up_ping_ = 0;
   if (empty() && newcomer_ != nullptr) std::exchange(newcomer_, nullptr)->OnOldProcessGone();
   return retiring;
@@ -251,6 +259,19 @@ void LinkSet::CloseRetiring(bool used) {
   if (!unused_.running()) unused_.Start(turn_->options().tuning.switch_timeout_ms * kMs);
   if (!unused_.Expired()) return;
   links_[kRetiring]->Close(CloseReason::kReplaced, "a newer link has taken over");
+}
+
+void LinkSet::CheckTrust(const LinkProvider& grpc) {
+  Session* const rdma = link(LinkKind::kRdma);
+  // The provider ends a gRPC link whose certificates are outdated.
+  if (rdma == nullptr || link(LinkKind::kGrpc) != nullptr) return;
+  if (turn_->now_ns() < trusted_until_ns_) return;
+  // An application revokes a peer by closing its connection, and has no other way to do so.
+  if (identity_.admitted_by_application) {
+    return rdma->Close(CloseReason::kLinkError, "the application's connection has ended");
+  }
+  const absl::Status status = grpc.Reverify(&identity_);
+  if (!status.ok()) rdma->Close(CloseReason::kUnauthenticated, status.message());
 }
 
 // --- Silent links ---

@@ -72,8 +72,8 @@ class LinkSet {
   void Add(Session* link);
   // Handles that the gRPC link has moved to the connection of `opener`.
   void OnMoved(const Session* opener);
-  // Removes a link that was closed. Returns true if it was retiring.
-  bool Remove(const Session* link);
+  // Removes a link that was closed for `reason`. Returns true if it was retiring.
+  bool Remove(const Session* link, CloseReason reason);
   // Handles the end of a link that was not added.
   void OnOpenFailed(const Session* link) {
     if (newcomer_ == link) newcomer_ = nullptr;
@@ -99,6 +99,9 @@ class LinkSet {
   void CloseRetiring(bool used);
   // Closes silent links that must be given up. Must be called whenever timers run.
   void CheckSilence();
+  // Closes an RDMA link that has outlived the gRPC link, unless the peer is still trusted. Must be
+  // called whenever timers run.
+  void CheckTrust(const LinkProvider& grpc);
   // Handles the response to a PING on `link`, which shows that the link works, and can show that
   // the old process of the peer still runs.
   void OnPong(Session* link);
@@ -131,6 +134,9 @@ class LinkSet {
   Session* newcomer_ = nullptr;  // The link of a new process, while the old one is pinged.
   int64_t renewal_ns_ = 0;  // When to connect for an expiring gRPC link; 0 if the peer connects.
   FrameTimeout unused_{turn_};  // Runs while the retiring link is not used.
+
+  LinkIdentity identity_;         // What the peer has proven on its newest gRPC connection.
+  int64_t trusted_until_ns_ = 0;  // CheckTrust closes no link before this time.
 
   uint64_t follow_up_ping_ = 0;  // A PING on gRPC that was sent because one on RDMA is late; or 0.
   int64_t followed_up_ns_ = 0;   // When the first such PING got its PONG; 0 before.

@@ -188,6 +188,7 @@ void Peer::Tick() {
   DialIfDue();
   if (turn_->now_ns() >= DialNs(LinkKind::kRdma)) choice_.RequestTicket();
   links_.CheckSilence();
+  links_.CheckTrust(*shared_->grpc);
   CheckSettling();
   CheckReceiveLimit();
   // Only a sender can end a history, so sent histories make room for received ones.

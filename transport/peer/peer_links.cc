@@ -189,7 +189,7 @@ void Peer::Detach(Session* link, CloseReason reason, absl::string_view link_text
   const LinkKind kind = link->kind();
   const bool was_up = state_ == PeerState::kUp;
   const bool could_carry = links_.can_carry();
-  const bool retiring = links_.Remove(link);
+  const bool retiring = links_.Remove(link, reason);
   NotePeerLimits();
   ++counters_.disconnects;
   Log(IsIntended(reason) ? LogLevel::kInfo : LogLevel::kWarning,
@@ -207,7 +207,7 @@ void Peer::Detach(Session* link, CloseReason reason, absl::string_view link_text
   drain_.OnLinkGone(links_.links());
   admission_->set_draining_there(drain_.IsPeerDraining(links_.links()));
   UpdateChoice();
-  // Tickets end with the gRPC link. An RDMA link that was made with one stays.
+  // Tickets end with the gRPC link. LinkSet::CheckTrust decides whether an RDMA link stays.
   if (kind == LinkKind::kGrpc && !retiring) choice_.OnGrpcGone();
   if (links_.empty()) {
     OnAllLinksGone();

@@ -352,6 +352,15 @@ IoResult TlsStream::Write(OutputQueue* queue) {
   }
 }
 
-const X509* TlsStream::certificate() const { return SSL_get0_peer_certificate(tls_); }
+CertificateChain TlsStream::chain() const {
+  const STACK_OF(X509)* const verified = SSL_get0_verified_chain(tls_);
+  CertificateChain chain;
+  for (int i = 0; i < sk_X509_num(verified); ++i) {
+    X509* const certificate = sk_X509_value(verified, i);
+    if (X509_up_ref(certificate) != 1) return {};
+    chain.emplace_back(certificate, &X509_free);
+  }
+  return chain;
+}
 
 }  // namespace hawser

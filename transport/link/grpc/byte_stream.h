@@ -16,7 +16,6 @@
 
 struct ssl_ctx_st;
 struct ssl_st;
-struct x509_st;
 
 namespace hawser {
 
@@ -70,8 +69,8 @@ class ByteStream {
   // Informs the peer that this node will send no more bytes, if the socket accepts the message.
   virtual void Finish() {}
 
-  // Returns the peer's certificate, or nullptr in plain text. REQUIRES: the handshake is complete.
-  virtual const x509_st* certificate() const { return nullptr; }
+  // Returns the peer's certificates, or none in plain text. REQUIRES: the handshake is complete.
+  virtual CertificateChain chain() const { return {}; }
 
   const std::string& error() const { return error_; }
   // Returns true if the error is about certificates, not about the network.
@@ -126,7 +125,7 @@ class TlsStream final : public ByteStream {
   IoResult Read(ReadBuffer* buffer, size_t room) override;
   IoResult Write(OutputQueue* queue) override;
   void Finish() override;
-  const x509_st* certificate() const override;
+  CertificateChain chain() const override;
 
  private:
   // The BIO through which OpenSSL reads from the socket and writes to `encrypted_`.

@@ -201,6 +201,7 @@ bool GrpcConnection::ShakeHands() {
 
 absl::StatusOr<LinkIdentity> GrpcConnection::Identify() const {
   LinkIdentity identity;
+  identity.admitted_by_application = handed_;
   if (tls_ == nullptr) {
     const bool allowed = shared_.options->allow_insecure_network || shared_.options->tls_optional;
     if (handed_ || allowed || IsLoopback({HostOf(remote_.get()), 0})) return identity;
@@ -210,9 +211,12 @@ absl::StatusOr<LinkIdentity> GrpcConnection::Identify() const {
                      "network is trusted"));
   }
   identity.required = true;
-  identity.certificate_expires = NotAfter(stream_->certificate());
+  identity.chain = stream_->chain();
+  if (identity.chain.empty()) return absl::UnauthenticatedError("there is no certificate");
+  identity.verified_version = tls_->version;
+  identity.certificate_expires = NotAfter(identity.chain[0].get());
   identity.certificate_valid = identity.certificate_expires - absl::Now();
-  const absl::StatusOr<NodeId> node = NodeOf(*shared_.options, NamesOf(stream_->certificate()));
+  const absl::StatusOr<NodeId> node = NodeOf(*shared_.options, NamesOf(identity.chain[0].get()));
   if (node.ok()) {
     identity.node = *node;
   } else {

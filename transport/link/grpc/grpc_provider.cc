@@ -398,6 +398,13 @@ void GrpcProvider::Renew(int64_t now_ns) {
   next_deadline_ns_ = 0;
 }
 
+absl::Status GrpcProvider::Reverify(LinkIdentity* identity) const {
+  if (!identity->required || identity->verified_version == tls_->version) return absl::OkStatus();
+  absl::Status status = CheckPeerChain(tls_->facts.tls.get(), identity->chain);
+  if (status.ok()) identity->verified_version = tls_->version;
+  return status;
+}
+
 void GrpcProvider::Shutdown() {
   // The thread that watches the certificate files wakes the poller. Other threads may still ask
   // when the certificate expires.

@@ -226,6 +226,7 @@ class GrpcProvider final : public LinkProvider, private GrpcConnectionOwner {
   const std::string& listen_address() const override { return listen_address_; }
   void Start(LinkAcceptor* acceptor) override;
   Link* Dial(const std::string& address, LinkEvents* events) override;
+  absl::Status Reverify(LinkIdentity* identity) const override;
   void Shutdown() override;
   int PollOnce(int64_t now_ns) override;
   ABSL_ATTRIBUTE_HOT bool HasWork() const override { return has_work_ || notified_.load(); }

@@ -18,6 +18,7 @@
 #include "absl/algorithm/container.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 #include "transport/link/security/openssl_error.h"
 
 namespace hawser {
@@ -29,7 +30,6 @@ constexpr size_t kReadAheadBytes = 64 * 1024;
 
 struct Free {
   void operator()(BIO* bio) const { BIO_free(bio); }
-  void operator()(X509* certificate) const { X509_free(certificate); }
   void operator()(EVP_PKEY* key) const { EVP_PKEY_free(key); }
   void operator()(X509_STORE_CTX* context) const { X509_STORE_CTX_free(context); }
   void operator()(GENERAL_NAMES* names) const { GENERAL_NAMES_free(names); }
@@ -68,11 +68,11 @@ absl::string_view ConversionHint(const std::string& bytes) {
 }
 
 // Returns all certificates in `pem`, or an empty vector if one of them cannot be parsed.
-std::vector<Owned<X509>> ReadCertificates(const std::string& pem) {
-  std::vector<Owned<X509>> certificates;
+CertificateChain ReadCertificates(const std::string& pem) {
+  CertificateChain certificates;
   const Owned<BIO> bio = Open(pem);
   while (X509* next = PEM_read_bio_X509(bio.get(), nullptr, NoPassword, nullptr)) {
-    certificates.emplace_back(next);
+    certificates.emplace_back(next, &X509_free);
   }
   const bool at_end = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
   ERR_clear_error();
@@ -89,7 +89,7 @@ absl::Status NotACertificate(absl::string_view option, const std::string& bytes)
 }
 
 // Returns an error unless `key` belongs to the first certificate of `chain`.
-absl::Status CheckKey(const std::vector<Owned<X509>>& chain, EVP_PKEY* key) {
+absl::Status CheckKey(const CertificateChain& chain, EVP_PKEY* key) {
   for (size_t i = 0; i < chain.size(); ++i) {
     const bool matches = X509_check_private_key(chain[i].get(), key) == 1;
     ERR_clear_error();
@@ -205,7 +205,7 @@ absl::Status Restrict(const TlsLimits& limits, SSL_CTX* context) {
 }
 
 // Makes `context` prove its identity with `chain` and `key`. Returns false if TLS refuses them.
-bool Use(const std::vector<Owned<X509>>& chain, EVP_PKEY* key, SSL_CTX* context) {
+bool Use(const CertificateChain& chain, EVP_PKEY* key, SSL_CTX* context) {
   bool usable = SSL_CTX_use_certificate(context, chain[0].get()) == 1 &&
                 SSL_CTX_use_PrivateKey(context, key) == 1;
   for (size_t i = 1; usable && i < chain.size(); ++i) {
@@ -215,11 +215,11 @@ bool Use(const std::vector<Owned<X509>>& chain, EVP_PKEY* key, SSL_CTX* context)
 }
 
 // Makes `context` verify its peers with `roots`. Returns false if OpenSSL fails.
-bool Trust(const std::vector<Owned<X509>>& roots, SSL_CTX* context) {
+bool Trust(const CertificateChain& roots, SSL_CTX* context) {
   X509_STORE* const store = SSL_CTX_get_cert_store(context);
   // Trusts intermediate CAs without their root.
   X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
-  for (const Owned<X509>& root : roots) {
+  for (const std::shared_ptr<X509>& root : roots) {
     if (X509_STORE_add_cert(store, root.get()) != 1) return false;
     // Servers send the names of the accepted CAs to clients.
     if (SSL_CTX_add_client_CA(context, root.get()) != 1) return false;
@@ -228,7 +228,7 @@ bool Trust(const std::vector<Owned<X509>>& roots, SSL_CTX* context) {
 }
 
 // Returns an error unless a TLS connection of `tls` would verify chain[0] for `purpose`.
-absl::Status Verify(SSL_CTX* tls, const std::vector<Owned<X509>>& chain, int purpose) {
+absl::Status Verify(SSL_CTX* tls, const CertificateChain& chain, int purpose) {
   const Owned<STACK_OF(X509)> untrusted(sk_X509_new_null());
   for (size_t i = 1; i < chain.size(); ++i) sk_X509_push(untrusted.get(), chain[i].get());
   const Owned<X509_STORE_CTX> context(X509_STORE_CTX_new());
@@ -273,7 +273,7 @@ bool ConnectsToItself(SSL_CTX* tls) {
 // A chain of certificates with its key, and TLS settings that do not use them yet.
 struct KeyedChain {
   Owned<SSL_CTX> tls;
-  std::vector<Owned<X509>> chain;
+  CertificateChain chain;
   Owned<EVP_PKEY> key;
 };
 
@@ -286,7 +286,7 @@ absl::StatusOr<KeyedChain> ReadChainAndKey(const CertificateSet& set) {
   }
   Owned<SSL_CTX> tls = MakeContext();
   if (tls == nullptr) return OpenSslError("set up TLS");
-  std::vector<Owned<X509>> chain = ReadCertificates(set.certificate);
+  CertificateChain chain = ReadCertificates(set.certificate);
   if (chain.empty()) return NotACertificate("tls_certificate_file", set.certificate);
   const Owned<BIO> key_bio = Open(set.key);
   bool encrypted = false;
@@ -338,7 +338,7 @@ absl::StatusOr<CertificateFacts> CheckCertificates(const CertificateSet& set,
     ERR_clear_error();
     return Bad("tls_certificate_file", reason == nullptr ? "TLS refuses the certificate" : reason);
   }
-  const std::vector<Owned<X509>> roots = ReadCertificates(set.ca);
+  const CertificateChain roots = ReadCertificates(set.ca);
   if (roots.empty()) return NotACertificate("tls_ca_file", set.ca);
   if (roots.size() == 1 && X509_cmp(roots[0].get(), chain[0].get()) == 0 &&
       (X509_get_extension_flags(chain[0].get()) & (EXFLAG_SI | EXFLAG_CA)) == 0) {
@@ -361,10 +361,18 @@ absl::StatusOr<CertificateFacts> CheckCertificates(const CertificateSet& set,
   return CertificateFacts{NamesOf(chain[0].get()), NotAfter(chain[0].get()), std::move(tls)};
 }
 
+absl::Status CheckPeerChain(SSL_CTX* tls, const CertificateChain& chain) {
+  if (chain.empty()) return absl::UnauthenticatedError("there is no certificate");
+  const absl::Status status = Verify(tls, chain, X509_PURPOSE_SSL_SERVER);
+  ERR_clear_error();
+  if (status.ok()) return absl::OkStatus();
+  return absl::UnauthenticatedError(absl::StripPrefix(status.message(), "tls_certificate_file: "));
+}
+
 absl::Status CheckClientCertificate(const CertificateSet& set) {
   const absl::StatusOr<KeyedChain> loaded = ReadChainAndKey(set);
   if (!loaded.ok()) return loaded.status();
-  const std::vector<Owned<X509>> roots = ReadCertificates(set.ca);
+  const CertificateChain roots = ReadCertificates(set.ca);
   if (roots.empty()) return NotACertificate("tls_ca_file", set.ca);
   if (!Trust(roots, loaded->tls.get())) return OpenSslError("use tls_ca_file");
   absl::Status status = Verify(loaded->tls.get(), loaded->chain, X509_PURPOSE_SSL_CLIENT);

@@ -50,6 +50,10 @@ absl::StatusOr<CertificateFacts> CheckCertificates(const CertificateSet& set,
 // Checks the files of a client. Returns errors like those of CheckCertificates.
 absl::Status CheckClientCertificate(const CertificateSet& set);
 
+// Returns Unauthenticated, with the reason, unless the settings `tls` verify the certificate of a
+// peer now.
+absl::Status CheckPeerChain(ssl_ctx_st* tls, const CertificateChain& chain);
+
 // Returns the URIs and DNS names among the subject alternative names of an OpenSSL certificate.
 CertificateNames NamesOf(const x509_st* certificate);
 

@@ -3,6 +3,8 @@
 
 // Determines which node a certificate identifies. No I/O.
 
+#include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -12,7 +14,12 @@
 #include "transport/options.h"
 #include "transport/types.h"
 
+struct x509_st;
+
 namespace hawser {
+
+// A certificate, followed by those of its issuers.
+using CertificateChain = std::vector<std::shared_ptr<x509_st>>;
 
 // The names in a certificate that can identify a node: the URIs and DNS names among its subject
 // alternative names.
@@ -23,7 +30,9 @@ struct CertificateNames {
 
 // What a link knows about the identity of its peer.
 struct LinkIdentity {
-  // True if the peer must prove its identity. If false, the other fields have no meaning.
+  // True if the application has admitted the peer, by providing the connection.
+  bool admitted_by_application = false;
+  // True if the peer must prove its identity. If false, the fields below have no meaning.
   bool required = false;
   // The node that the peer has proven to be, or 0 if it has proven none.
   NodeId node = 0;
@@ -32,6 +41,9 @@ struct LinkIdentity {
   // When the peer's certificate expires, and how long it was still valid when the link was made.
   absl::Time certificate_expires = absl::InfiniteFuture();
   absl::Duration certificate_valid = absl::InfiniteDuration();
+  // The peer's certificates, and the CertificateBundle::version that has last verified them.
+  CertificateChain chain;
+  uint64_t verified_version = 0;
 };
 
 // Returns OK if the peer of a link with `identity` may act as `node`, else Unauthenticated with the
