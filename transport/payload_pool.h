@@ -74,7 +74,7 @@ class MemoryRegistration {
  public:
   virtual ~MemoryRegistration() = default;
   // Returns true if a NIC can read the memory. This becomes true with the first RDMA link, and
-  // never if this node has no RDMA.
+  // never if this node has no RDMA or the memory maps a file.
   virtual bool registered() const = 0;
 };
 

@@ -9,6 +9,7 @@
 #include "absl/base/attributes.h"
 #include "absl/base/call_once.h"
 #include "absl/strings/str_cat.h"
+#include "base/anonymous_memory.h"
 #include "base/cgroups.h"
 #include "base/check.h"
 #include "base/cluster_log.h"
@@ -16,6 +17,7 @@
 #include "base/monotonic.h"
 #include "base/mutex.h"
 #include "base/one_thread.h"
+#include "base/read_file.h"
 #include "codec/payload_compressor.h"
 #include "transport/link/address.h"
 #include "transport/link/grpc/grpc_provider.h"
@@ -38,7 +40,7 @@ struct Links {
   std::string rdma_absent;             // for this reason.
 };
 
-// Memory that is registered with the NICs, or need not be because this node has none.
+// Memory that is registered with the NICs, or from which links copy.
 class Registration final : public MemoryRegistration {
  public:
   Registration(HostMemory* memory, int place) : memory_(memory), place_(place) {}
@@ -48,9 +50,19 @@ class Registration final : public MemoryRegistration {
   bool registered() const override { return memory_ != nullptr && memory_->Registered(place_); }
 
  private:
-  HostMemory* const memory_;  // Null if this node has no RDMA.
+  HostMemory* const memory_;  // Null if the memory is not registered.
   const int place_;
 };
+
+// Returns an error if `memory` may map a file. A NIC keeps reading the pages that it has
+// registered, even after a truncation has given the file other ones.
+absl::Status CheckPagesStay(absl::Span<const char> memory) {
+  const absl::StatusOr<std::string> maps = ReadWholeFile("/proc/self/maps");
+  if (!maps.ok()) return maps.status();
+  return IsAnonymousMemory(*maps, reinterpret_cast<uintptr_t>(memory.data()), memory.size())
+             ? absl::OkStatus()
+             : absl::FailedPreconditionError("the memory maps a file, whose pages can be replaced");
+}
 
 // Returns 64 random bits that are not all 0.
 uint64_t RandomIncarnation() {
@@ -216,7 +228,8 @@ struct Transport::Impl {
 
   const Options options;
   PayloadPool payload_pool;
-  absl::once_flag payload_pool_once;  // For the registration of its memory.
+  absl::once_flag payload_pool_once;   // For the registration of its memory.
+  absl::once_flag copied_memory_once;  // For the warning of RegisterMemory.
   const Links links;
   LinkPoller link_poller;
   const std::unique_ptr<LinkRecorder> recorder;  // Null if frames are not recorded.
@@ -403,6 +416,15 @@ absl::StatusOr<std::unique_ptr<MemoryRegistration>> Transport::RegisterMemory(
     absl::Span<char> memory) {
   if (memory.empty()) return absl::InvalidArgumentError("there is no memory to register");
   if (impl_->links.rdma == nullptr) return std::make_unique<Registration>(nullptr, 0);
+  if (const absl::Status status = CheckPagesStay(memory); !status.ok()) {
+    absl::call_once(impl_->copied_memory_once, [&] {
+      const LogScope log(impl_->options.node_id, &impl_->options.log_sink);
+      Log(LogLevel::kWarning,
+          absl::StrCat("rdma: payloads in memory of RegisterMemory are copied: ",
+                       status.message()));
+    });
+    return std::make_unique<Registration>(nullptr, 0);
+  }
   HostMemory* const host_memory = impl_->links.rdma->host_memory();
   const absl::StatusOr<int> place = host_memory->Add(memory);
   if (!place.ok()) return place.status();

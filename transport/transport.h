@@ -299,7 +299,10 @@ class Transport {
   PayloadPool* payload_pool();
 
   // Lets RDMA links send from `memory` without copying it. Takes milliseconds if this node has
-  // RDMA, and has no effect otherwise.
+  // RDMA, and has no effect otherwise. Memory that maps a file is accepted, but its payloads are
+  // copied. The pages of anonymous memory, also huge ones, must stay while it is registered: after
+  // munmap, mremap, or madvise with MADV_DONTNEED, MADV_FREE or MADV_REMOVE, the NIC would send
+  // their old bytes. Freeing heap memory can cause such calls.
   // Errors: InvalidArgument (`memory` is empty), ResourceExhausted (there are already 64
   // registrations, or no device accepts the memory).
   absl::StatusOr<std::unique_ptr<MemoryRegistration>> RegisterMemory(absl::Span<char> memory);
