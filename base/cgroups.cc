@@ -1,16 +1,10 @@
 #include "base/cgroups.h"
 
-#include <sched.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <cmath>
-#include <cstdint>
-#include <limits>
-#include <utility>
 
 #include "absl/algorithm/container.h"
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "base/read_file.h"
@@ -51,31 +45,6 @@ std::vector<std::string> CgroupDirectories(absl::string_view controller, const s
     }
   }
   return directories;
-}
-
-double CpuQuotaCores(const std::string& root) {
-  double cores = std::numeric_limits<double>::infinity();
-  for (const std::string& directory : CgroupDirectories("cpu", root)) {
-    const auto read = [&](const char* name) {
-      return ReadWholeFile(directory + name).value_or("");
-    };
-    std::pair<std::string, std::string> texts = absl::StrSplit(read("cpu.max"), ' ');
-    if (texts.first.empty()) texts = {read("cpu.cfs_quota_us"), read("cpu.cfs_period_us")};
-    uint64_t quota_us = 0;  // A cgroup without a quota has "max" or -1.
-    uint64_t period_us = 0;
-    if (absl::SimpleAtoi(texts.first, &quota_us) && absl::SimpleAtoi(texts.second, &period_us) &&
-        period_us > 0) {
-      cores = std::min(cores, static_cast<double>(quota_us) / static_cast<double>(period_us));
-    }
-  }
-  return cores;
-}
-
-bool CanBeThrottled() {
-  const double quota = CpuQuotaCores();
-  cpu_set_t allowed;
-  if (sched_getaffinity(getpid(), sizeof(allowed), &allowed) != 0) return std::isfinite(quota);
-  return quota < CPU_COUNT(&allowed);
 }
 
 }  // namespace hawser

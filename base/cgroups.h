@@ -1,7 +1,7 @@
 #ifndef HAWSER_BASE_CGROUPS_H_
 #define HAWSER_BASE_CGROUPS_H_
 
-// Finds the cgroups that limit this process. The functions read /proc and /sys below `root`.
+// Finds the cgroups that limit this process. Reads /proc and /sys below `root`.
 
 #include <string>
 #include <vector>
@@ -13,12 +13,6 @@ namespace hawser {
 // Returns the directories of the process's cgroups of version 2, and of version 1 for `controller`,
 // with those of all cgroups above them. Each ends with a slash, and some may not exist.
 std::vector<std::string> CgroupDirectories(absl::string_view controller, const std::string& root);
-
-// Returns the lowest CPU quota of the process in cores, or infinity if it has none.
-double CpuQuotaCores(const std::string& root = "");
-
-// Returns true if a CPU quota can stop the process while its cores are free.
-bool CanBeThrottled();
 
 }  // namespace hawser
 

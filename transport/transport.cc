@@ -10,7 +10,6 @@
 #include "absl/base/call_once.h"
 #include "absl/strings/str_cat.h"
 #include "base/anonymous_memory.h"
-#include "base/cgroups.h"
 #include "base/check.h"
 #include "base/cluster_log.h"
 #include "base/log.h"
@@ -23,7 +22,6 @@
 #include "transport/link/grpc/grpc_provider.h"
 #include "transport/link/poller.h"
 #include "transport/link/rdma/rdma_provider.h"
-#include "transport/link/rdma/spin.h"
 #include "transport/link/recording/link_recorder.h"
 #include "transport/memory/checked_hold.h"
 #include "transport/node/node.h"
@@ -111,13 +109,6 @@ absl::Status CheckOptions(const Options& options) {
   return absl::OkStatus();
 }
 
-// Leaves only brief polling if polling could use up a CPU quota, which would stop all threads.
-Options WithinCpuQuota(Options options) {
-  uint32_t& spin_us = options.tuning.rdma_spin_us_max;
-  if (CanBeThrottled()) spin_us = std::min(spin_us, kBriefSpinUs);
-  return options;
-}
-
 // Sets links->rdma if this machine and the options allow it, otherwise links->rdma_absent.
 void AddRdma(const Options& options, Links* links) {
   if (options.link_policy == LinkPolicy::kGrpc) {
@@ -131,8 +122,7 @@ void AddRdma(const Options& options, Links* links) {
   }
   const absl::StatusOr<Verbs*> verbs = LoadVerbs();
   absl::StatusOr<std::unique_ptr<RdmaProvider>> rdma =
-      verbs.ok() ? RdmaProvider::Create(WithinCpuQuota(options), *verbs, links->poller.get())
-                 : verbs.status();
+      verbs.ok() ? RdmaProvider::Create(options, *verbs, links->poller.get()) : verbs.status();
   if (rdma.ok()) {
     links->rdma = *std::move(rdma);
     return;

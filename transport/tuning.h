@@ -71,10 +71,11 @@ struct Tuning {
 
   // --- RDMA (docs/rdma.md) ---
 
-  // How long the event loop polls for the next RDMA completion before it sleeps, at most. It polls
-  // for more than 50 us only while completions keep arriving within half of this time, and its core
-  // has time to spare. 50 leaves only the brief polling, and 0 disables that too.
-  uint32_t rdma_spin_us_max = 500;
+  // How long the event loop polls for the next RDMA completion before it sleeps, at most; 0
+  // disables that. With more than 50, the loop polls for as long as completions arrive within half
+  // of this time. Set 500 only for a node that has a core of its own, and no CPU quota below its
+  // cores.
+  uint32_t rdma_spin_us_max = 50;
   // If a send is not acknowledged within 4.096 us * 2^rdma_ack_timeout_exponent, the device repeats
   // it up to rdma_retries times, and then the link has failed. With the defaults, this takes 0.5 to
   // 3 s, because some devices wait longer than they are told, and others only for the timers of

@@ -382,18 +382,21 @@ TEST_P(RdmaSpinTest, SpinningResumesSoonAfterLongPause) {
   EXPECT_TRUE(SpinsAfter(10));
 }
 
-TEST(RdmaLoadSpinTest, DefaultOptionsPollUnderLoadOnlyWithASpareCore) {
-  RdmaPair pair;
-  pair.b.options.tuning.rdma_spin_us_max = Tuning().rdma_spin_us_max;
-  pair.Open();
-  ASSERT_TRUE(pair.Connect());
-  for (int i = 0; i < 20; ++i) {
-    pair.a.Send(Data());
-    pair.fabric.RunFor(200 * kUs);
-    pair.b.provider->PollOnce(pair.fabric.now_ns());
+TEST(RdmaLoadSpinTest, NodePollsUnderLoadOnlyWithTheOptionAndASpareCore) {
+  for (const bool has_option : {false, true}) {
+    RdmaPair pair;
+    pair.b.options.tuning.rdma_spin_us_max = has_option ? 500 : Tuning().rdma_spin_us_max;
+    pair.Open();
+    ASSERT_TRUE(pair.Connect());
+    for (int i = 0; i < 20; ++i) {
+      pair.a.Send(Data());
+      pair.fabric.RunFor(200 * kUs);
+      pair.b.provider->PollOnce(pair.fabric.now_ns());
+    }
+    EXPECT_EQ(pair.b.provider->SpinUntilNs(/*has_spare_core=*/true) > pair.fabric.now_ns(),
+              has_option);
+    EXPECT_EQ(pair.b.provider->SpinUntilNs(/*has_spare_core=*/false), 0);
   }
-  EXPECT_GT(pair.b.provider->SpinUntilNs(/*has_spare_core=*/true), pair.fabric.now_ns());
-  EXPECT_EQ(pair.b.provider->SpinUntilNs(/*has_spare_core=*/false), 0);
 }
 
 TEST_F(RdmaPollingTest, SentPayloadWakesTheSenderForItsHold) {
