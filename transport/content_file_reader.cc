@@ -23,6 +23,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/detached_thread.h"
 #include "base/large_blocks.h"
+#include "base/released_by_call.h"
 #include "transport/content_io.h"
 #include "transport/memory/content_share.h"
 
@@ -92,7 +93,9 @@ class InputReader final : public ContentReader {
   // executor may have gone by the time the reader's own thread has stopped waiting.
   ~InputReader() override {
     const CallExecutor& executor = is_stream() ? own_thread_ : executor_;
-    if (fd_ >= 0) executor([closer = absl::MakeCleanup([fd = fd_] { close(fd); })] {});
+    if (fd_ >= 0) {
+      executor(ReleasedByCall([closer = absl::MakeCleanup([fd = fd_] { close(fd); })] {}));
+    }
     if (ended_event_ >= 0) close(ended_event_);
     for (Buffer* buffer : buffers_) Buffer::Release(buffer);
   }
@@ -111,12 +114,15 @@ class InputReader final : public ContentReader {
  private:
   void EnqueueRead(Done done) {
     // `done` keeps this object.
-    (is_stream() ? own_thread_ : executor_)([this, done = std::move(done)]() mutable {
+    const CallExecutor& executor = is_stream() ? own_thread_ : executor_;
+    executor(ReleasedByCall([this, done = std::move(done)]() mutable {
       const bool begun_before = begun_;
-      if (absl::Status begun = Begin(); !begun.ok()) return std::move(done)(std::move(begun));
+      const absl::Status begun = Begin();
       if (is_stream() && !begun_before) return EnqueueRead(std::move(done));
-      std::move(done)(ReadSegment());
-    });
+      absl::StatusOr<ContentSegment> segment = begun.ok() ? ReadSegment() : begun;
+      token_ = nullptr;
+      std::move(done)(std::move(segment));
+    }));
   }
 
   // Returns true if the source is known to be a pipe, a socket or a device.
@@ -264,7 +270,7 @@ class InputReader final : public ContentReader {
   std::atomic<bool> ended_{false};
   std::atomic<int> ended_event_{-1};
   ContentShare share_ = ContentShare::Current();  // That of the latest Read.
-  ContentShare::Token token_;
+  ContentShare::Token token_;                     // Set during a Read.
   std::vector<Buffer*> buffers_;
   const std::string path_;  // Empty if the reader was created with a descriptor.
   int fd_ = -1;

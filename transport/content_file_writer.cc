@@ -13,6 +13,7 @@
 #include "base/mutex.h"
 #include "base/partial_file.h"
 #include "base/path_claim.h"
+#include "base/released_by_call.h"
 #include "transport/content_io.h"
 #include "transport/memory/content_share.h"
 
@@ -79,7 +80,7 @@ ReceivedFile::Done ReceivedFile::KeepClaim(PathClaim claim, Done done) {
   return [claim = std::move(claim), done = std::move(done)](absl::Status status) mutable {
     // The application can keep this function after the call.
     const PathClaim ending = std::move(claim);
-    std::move(done)(std::move(status));
+    std::exchange(done, nullptr)(std::move(status));
   };
 }
 
@@ -144,9 +145,13 @@ void ReceivedFile::Store() {
       claim = claim_.lock();
       done = std::exchange(waiting_, nullptr);
     }
-    return std::move(finished_)(std::move(done));
+    std::move(finished_)(std::move(done));
+  } else {
+    End(status);
   }
-  End(std::move(status));
+  // A published file needs no further I/O, however long the application keeps its writer.
+  MutexLock lock(&mu_);
+  if (status.ok()) token_ = nullptr;
 }
 
 void ReceivedFile::End(absl::Status status) {
@@ -166,7 +171,7 @@ class FileWriter final : public ContentWriter {
         executor_(executor ? std::move(executor) : CallExecutor(DetachedThread())) {}
   // Removes the file on the executor, unless it is complete.
   ~FileWriter() override {
-    executor_([file = std::move(file_)] {});
+    executor_(ReleasedByCall([file = std::move(file_)] {}));
   }
 
   void Write(absl::string_view bytes, Lease /*lease*/, Done done) override {
@@ -187,10 +192,11 @@ class FileWriter final : public ContentWriter {
 
  private:
   static void StoreOn(const CallExecutor& executor, const std::shared_ptr<ReceivedFile>& file) {
-    executor([file, dropped = absl::MakeCleanup([file] { file->OnStoreDropped(); })]() mutable {
+    auto dropped = absl::MakeCleanup([file] { file->OnStoreDropped(); });
+    executor(ReleasedByCall([file, dropped = std::move(dropped)]() mutable {
       std::move(dropped).Cancel();
       file->Store();
-    });
+    }));
   }
 
   std::shared_ptr<ReceivedFile> file_;

@@ -5,6 +5,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "base/log.h"
+#include "base/released_by_call.h"
 #include "transport/calls/call_message.h"
 
 namespace hawser {
@@ -95,15 +96,15 @@ void Endpoints::Run(const Caller& caller, absl::string_view name, absl::string_v
     (*handler)(caller, request, std::move(lease), std::move(responder));
     return CheckTime(endpoint.get(), clock_->NowNs() - begin_ns);
   }
-  endpoint->options.executor([endpoint, handler, caller, request, lease = std::move(lease),
-                              deadline_ns, clock = clock_,
-                              responder = std::move(responder)]() mutable {
+  auto work = [endpoint, handler, caller, request, lease = std::move(lease), deadline_ns,
+               clock = clock_, responder = std::move(responder)]() mutable {
     if (clock->NowNs() > deadline_ns) {
       endpoint->expired.fetch_add(1, std::memory_order_relaxed);
       return std::move(responder).Fail(CallStatus::kServerError, "the deadline has passed");
     }
     (*handler)(caller, request, std::move(lease), std::move(responder));
-  });
+  };
+  endpoint->options.executor(ReleasedByCall(std::move(work)));
 }
 
 void Endpoints::CheckTime(Endpoint* endpoint, int64_t took_ns) {

@@ -3,6 +3,8 @@
 #include <gmock/gmock.h>
 
 #include <deque>
+#include <filesystem>
+#include <iterator>
 #include <string>
 #include <utility>
 
@@ -81,6 +83,31 @@ TEST_F(HungDiskTest, WritersOfTheApplicationThatKeepTheirCallbacksAreNotLimited)
   };
   for (int i = 0; i < 10; ++i) Try(ReadMemory("state", {}));
   EXPECT_EQ(waiting_.size(), 10u);
+}
+
+TEST_F(HungDiskTest, FinishedTasksAndCallbacksThatAreKeptHoldNoFile) {
+  Open();
+  std::deque<absl::AnyInvocable<void() &&>> tasks;
+  std::deque<ContentWriter::Done> callbacks;
+  const CallExecutor keeping = [&](absl::AnyInvocable<void() &&> work) {
+    std::move(tasks.emplace_back(std::move(work)))();
+  };
+  b_->raft.on_snapshot = [&](NodeId, GroupId, const MessageView&) {
+    return WriteFile(directory_.Path("b"), keeping, [&](ContentWriter::Done done) {
+      std::move(callbacks.emplace_back(std::move(done)))(absl::OkStatus());
+    });
+  };
+  const auto descriptors = [] {
+    return std::distance(std::filesystem::directory_iterator("/proc/self/fd"), {});
+  };
+  const auto before = descriptors();
+  for (int i = 0; i < 10; ++i) {
+    directory_.Write("a", std::to_string(i));
+    EXPECT_EQ(Try(ReadFile(directory_.Path("a"), keeping)).status, CallStatus::kOk);
+    EXPECT_EQ(directory_.Read("b"), std::to_string(i));
+  }
+  EXPECT_EQ(descriptors(), before);
+  b_->Stop();  // Its writers use `tasks`.
 }
 
 }  // namespace
