@@ -391,7 +391,8 @@ void Core::Shutdown() {
   sessions_.CloseAll(CloseReason::kLocalStop, "the transport has stopped");
   sessions_.ReportCloses();
   ReleaseAllHolds();
-  turn_.RunWorkAtEnd();
+  while (turn_.RunWorkAtEnd()) {
+  }
 }
 
 void Core::Describe(TransportStatus* status) {

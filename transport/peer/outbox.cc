@@ -15,6 +15,9 @@ namespace {
 constexpr size_t kExpiredMax = 4096;
 // Urgent messages expire in this many steps, so that not each of them needs a timer.
 constexpr int64_t kExpirySteps = 16;
+// OnWritable can send messages that make it due again. After this many calls, it waits for the
+// timers of the next turn.
+constexpr int kWritableCallsMax = 64;
 
 // Returns `entries`, or 0 for calls, whose requests and responses have the form of an entry.
 uint64_t RaftEntries(MessageType type, uint64_t entries) {
@@ -78,6 +81,22 @@ ABSL_ATTRIBUTE_HOT void Outbox::Acknowledge(const InFlightMessages& messages) {
   if (messages.type != MessageType::kSnap) return;
   for (uint64_t i = 0; i < messages.tally.messages; ++i) {
     shared_->handler->OnSnapshotAcknowledged(admission_->node(), messages.group);
+  }
+}
+
+ABSL_ATTRIBUTE_NOINLINE void Outbox::CallOnWritable() {
+  if (writable_calls_ == kWritableCallsMax) return shared_->turn->WakeAt(shared_->turn->now_ns());
+  ++writable_calls_;
+  writable_due_ = false;
+  shared_->handler->OnWritable(admission_->node());
+}
+
+void Outbox::Tick() {
+  writable_calls_ = 0;
+  // An empty queue owes OnWritable if there was no memory for a message, or if its last message
+  // left while another thread refused one.
+  for (const Lane lane : kLanes) {
+    if (admission_->entered(lane).messages == 0) Left(lane, {});
   }
 }
 

@@ -100,8 +100,10 @@ class Outbox {
   }
   // Calls OnWritable if a queue that has refused messages is half empty.
   void ReportWritable() {
-    if (std::exchange(writable_due_, false)) shared_->handler->OnWritable(admission_->node());
+    if (writable_due_) CallOnWritable();
   }
+  // Must be called whenever timers run, and be followed by ReportWritable.
+  void Tick();
 
   // Frees memory if most of it was not needed since the last call.
   void Trim() { queue_.Trim(); }
@@ -127,6 +129,7 @@ class Outbox {
   template <typename Which>
   void LoseIf(Lane lane, Which which, LossReason reason);
   void Lose(QueuedMessage* message, LossReason reason);
+  void CallOnWritable();
 
   NodeShared* const shared_;
   AdmissionControl* const admission_;
@@ -137,6 +140,7 @@ class Outbox {
   EntryCounts entries_;
   Outage outage_;
   bool writable_due_ = false;
+  int writable_calls_ = 0;         // Since the last Tick.
   int64_t urgent_expired_ns_ = 0;  // When Expire has last lost an urgent message.
 };
 

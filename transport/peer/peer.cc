@@ -196,11 +196,7 @@ void Peer::Tick() {
   choice_.UpdateIfDue();
   CheckSwitchDeadline();
   calls_.Expire(links_.empty() ? absl::string_view(reason_text_) : "");
-  // An empty queue owes OnWritable if there was no memory for a message, or if its last message
-  // left while another thread refused one.
-  for (const Lane lane : kLanes) {
-    if (admission_->entered(lane).messages == 0) outbox_.Left(lane, {});
-  }
+  outbox_.Tick();
   if (!links_.can_carry()) TickWithoutLink();
   MarkDirty();
 }

@@ -117,11 +117,11 @@ class Turn {
     at_end_.push_back(std::move(work));
     WakeAt(now_ns_);
   }
-  // Runs what was passed to AtEnd, including what is passed to it in the meantime.
-  void RunWorkAtEnd() {
-    while (!at_end_.empty()) {
-      for (auto& work : std::exchange(at_end_, {})) std::move(work)();
-    }
+  // Runs what was passed to AtEnd, and returns true if that has added further work. A callback can
+  // repeat a refused call without end, so such work waits for the next turn.
+  bool RunWorkAtEnd() {
+    for (auto& work : std::exchange(at_end_, {})) std::move(work)();
+    return !at_end_.empty();
   }
   // Forgets the deadline. Must be called before timers run and set the next one.
   void ClearDeadline() { due_ns_ = next_deadline_ns_ = kNever; }
