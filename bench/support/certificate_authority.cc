@@ -57,9 +57,11 @@ X509* NewCertificate(EVP_PKEY* key, const std::string& common_name, long from_s,
   X509_gmtime_adj(X509_getm_notBefore(certificate), from_s);
   X509_gmtime_adj(X509_getm_notAfter(certificate), to_s);
   X509_set_pubkey(certificate, key);
-  X509_NAME_add_entry_by_txt(X509_get_subject_name(certificate), "CN", MBSTRING_ASC,
-                             reinterpret_cast<const unsigned char*>(common_name.c_str()), -1, -1,
-                             0);
+  X509_NAME* const subject = X509_NAME_new();
+  const auto* const text = reinterpret_cast<const unsigned char*>(common_name.c_str());
+  X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_ASC, text, -1, -1, 0);
+  X509_set_subject_name(certificate, subject);
+  X509_NAME_free(subject);
   return certificate;
 }
 

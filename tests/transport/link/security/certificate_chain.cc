@@ -39,8 +39,11 @@ CertificateHolder::CertificateHolder(unsigned key_bits, const std::string& name,
   ASN1_INTEGER_set(X509_get_serialNumber(certificate_), 1);
   X509_gmtime_adj(X509_getm_notBefore(certificate_), -3600);
   X509_gmtime_adj(X509_getm_notAfter(certificate_), 3600);
-  X509_NAME_add_entry_by_txt(X509_get_subject_name(certificate_), "CN", MBSTRING_ASC,
-                             reinterpret_cast<const unsigned char*>(name.c_str()), -1, -1, 0);
+  X509_NAME* const subject = X509_NAME_new();
+  const auto* const text = reinterpret_cast<const unsigned char*>(name.c_str());
+  X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_ASC, text, -1, -1, 0);
+  X509_set_subject_name(certificate_, subject);
+  X509_NAME_free(subject);
   X509_set_issuer_name(certificate_, X509_get_subject_name(issuer->certificate_));
   X509_set_pubkey(certificate_, key_);
   if (uri.empty()) {
