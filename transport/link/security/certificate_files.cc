@@ -33,8 +33,11 @@ absl::Status ReadFile(absl::string_view option, const std::string& path, std::st
     return absl::InvalidArgumentError(absl::StrCat(option, ": \"", path, "\" ", problem));
   };
   if (file == nullptr) return bad(absl::StrCat("cannot be read: ", std::strerror(errno)));
-  bytes->resize(kFileBytesMax + 1);
-  bytes->resize(std::fread(&(*bytes)[0], 1, bytes->size(), file.get()));
+  char buffer[4096];
+  for (size_t count = sizeof(buffer); count == sizeof(buffer) && bytes->size() <= kFileBytesMax;) {
+    count = std::fread(buffer, 1, sizeof(buffer), file.get());
+    bytes->append(buffer, count);
+  }
   if (std::ferror(file.get()) != 0) {
     return bad(absl::StrCat("cannot be read: ", std::strerror(errno)));
   }
