@@ -2,15 +2,16 @@
 
 #include <grpcpp/grpcpp.h>
 #include <grpcpp/health_check_service_interface.h>
+#include <unistd.h>
 
 #include <chrono>
-#include <future>
 #include <utility>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "admin/pages/status_page.h"
+#include "admin/server/admin_port.h"
 #include "admin/server/admin_service.h"
 #include "admin/server/http_server.h"
 #include "admin/server/permissions.h"
@@ -18,14 +19,14 @@
 #include "admin/server/status_poller.h"
 #include "admin/server/tls_credentials.h"
 #include "base/cluster_log.h"
-#include "base/log_limiter.h"
 #include "base/monotonic.h"
 #include "base/mutex.h"
-#include "transport/link/address.h"
 #include "transport/link/security/certificate_files.h"
 
 namespace hawser::admin {
 namespace {
+
+using GrpcAcceptor = grpc::experimental::ExternalConnectionAcceptor;
 
 constexpr int kRequestBytesMax = 4096;
 constexpr int kMetadataBytesMax = 16 * 1024;  // Includes the token.
@@ -104,10 +105,10 @@ class AdminServer::Impl {
                  options.watcher_stalled_ms) {}
 
   ~Impl() {
-    stop_.set_value();
     // The thread that watches the certificates uses http_ and server_.
     if (certificates_ != nullptr) certificates_->StopWatching();
     http_.reset();
+    port_.reset();
     if (server_ == nullptr) return;
     if (health() != nullptr) health()->Shutdown();
     // Stopping the poller ends the calls that wait for a snapshot.
@@ -123,16 +124,22 @@ class AdminServer::Impl {
       certificates_ = *std::move(files);
       trusted_cas_ = certificates_->current()->set.ca;
     }
-    absl::StatusOr<std::string> address = ListenForGrpc(options_.listen_address);
-    if (!address.ok()) return address.status();
-    listen_address_ = *std::move(address);
+    RestartGrpc();
+    if (server_ == nullptr) return absl::UnavailableError("the gRPC server does not start");
+    absl::StatusOr<std::unique_ptr<AdminPort>> port = AdminPort::Open(
+        options_.listen_address, [this](int listener, int socket) { Serve(listener, socket); });
+    if (!port.ok()) return port.status();
+    port_ = *std::move(port);
+    listen_address_ = port_->address();
     absl::Status status = options_.http_address.empty() ? absl::OkStatus() : ListenForHttp();
     NodeReport addresses;
     addresses.set_admin_address(listen_address_);
     addresses.set_http_address(http_address());
     addresses.set_uses_tls(options_.tls());
     exchange_.set_addresses(addresses);
-    if (status.ok() && certificates_ != nullptr) certificates_->Watch([this] { Reload(); });
+    if (status.ok() && certificates_ != nullptr) {
+      certificates_->Watch([this] { Reload(); }, [this] { Recover(); });
+    }
     return status;
   }
 
@@ -155,26 +162,33 @@ class AdminServer::Impl {
     };
   }
 
-  // Starts the gRPC server, and returns its address with the actual port.
-  absl::StatusOr<std::string> ListenForGrpc(const std::string& wanted) {
-    absl::StatusOr<Address> address = ParseAddress(wanted);
-    if (!address.ok()) return address.status();
+  // Starts a new gRPC server, for which new connections wait. Leaves server_ null after a failure.
+  void RestartGrpc() {
+    MutexLock lock(&acceptor_mu_);
+    if (server_ != nullptr) StopGrpc();
     credentials_ = certificates_ == nullptr ? grpc::InsecureServerCredentials()
                                             : MakeServerCredentials(certificates_.get());
     grpc::ServerBuilder builder;
     SetArguments(options_, &builder);
     builder.RegisterService(&service_);
-    int port = 0;
-    builder.AddListeningPort(address->ToString(), credentials_, &port);
+    acceptor_ = builder.experimental().AddExternalConnectionAcceptor(
+        grpc::ServerBuilder::experimental_type::ExternalConnectionType::FROM_FD, credentials_);
     server_ = StartWithHealth(&builder);
-    if (server_ == nullptr || port == 0) {
-      return absl::UnavailableError(
-          absl::StrCat("listen_address: cannot listen on ", wanted,
-                       ": the port is in use, or this machine does not have the address"));
-    }
+    if (server_ == nullptr) return acceptor_.reset();
     if (health() != nullptr) health()->SetServingStatus(Admin::service_full_name(), true);
-    address->port = static_cast<uint16_t>(port);
-    return address->ToString();
+  }
+
+  // Passes an accepted connection to the gRPC server.
+  void Serve(int listener, int socket) {
+    MutexLock lock(&acceptor_mu_);
+    if (acceptor_ == nullptr) {
+      close(socket);
+      return;
+    }
+    GrpcAcceptor::NewConnectionParameters connection;
+    connection.listener_fd = listener;
+    connection.fd = socket;
+    acceptor_->HandleNewConnection(&connection);
   }
 
   // Cancels all calls, and closes their connections.
@@ -195,18 +209,10 @@ class AdminServer::Impl {
     RestartGrpc();
   }
 
-  // Returns when a new server listens, or this object is being destroyed.
-  void RestartGrpc() {
-    if (server_ != nullptr) StopGrpc();
-    LogLimiter log;
-    do {
-      const absl::Status status = ListenForGrpc(listen_address_).status();
-      if (status.ok()) return;
-      if (log.ShouldLog(status.message())) {
-        Log(LogLevel::kError,
-            absl::StrCat("admin: ", status.message(), "; trying again every second"));
-      }
-    } while (stopped_.wait_for(std::chrono::seconds(1)) == std::future_status::timeout);
+  // Starts the servers that Reload could not start.
+  void Recover() {
+    if (http_ != nullptr) http_->Recover();
+    if (server_ == nullptr) RestartGrpc();
   }
 
   // gRPC can enable the health service only for the whole process, in which several servers can
@@ -270,8 +276,10 @@ class AdminServer::Impl {
   AdminService service_;
   std::unique_ptr<grpc::Server> server_;
   std::string listen_address_;
-  std::promise<void> stop_;
-  const std::future<void> stopped_ = stop_.get_future();
+  Mutex acceptor_mu_;
+  // Passes connections to server_; nullptr if there is no server.
+  std::unique_ptr<GrpcAcceptor> acceptor_ ABSL_GUARDED_BY(acceptor_mu_);
+  std::unique_ptr<AdminPort> port_;
 };
 
 absl::StatusOr<std::unique_ptr<AdminServer>> AdminServer::Start(Transport* transport,

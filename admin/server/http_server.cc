@@ -1,11 +1,13 @@
 #include "admin/server/http_server.h"
 
 #include <arpa/inet.h>
+#include <fcntl.h>
 #include <gnutls/gnutls.h>
 #include <gnutls/x509.h>
 #include <microhttpd.h>
 #include <openssl/x509.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <array>
@@ -19,6 +21,7 @@
 #include "absl/strings/strip.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
+#include "admin/server/admin_port.h"
 #include "base/log.h"
 #include "transport/link/address.h"
 #include "transport/link/security/certificates.h"
@@ -29,39 +32,17 @@ namespace {
 constexpr unsigned kConnectionsMax = 256;
 constexpr unsigned kConnectionSilentSeconds = 10;
 constexpr size_t kConnectionBytesMax = 32 * 1024;
-constexpr int kBacklog = 128;
 
 // The page needs no other sources than this server, and no other page may contain it.
 constexpr char kContentPolicy[] =
     "default-src 'none'; style-src 'self'; script-src 'self'; connect-src 'self'; img-src data:; "
     "base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-// Returns a socket that listens on the first address of the host, or -1 and sets errno.
-int Listen(const Address& address) {
-  std::string error;
-  std::vector<SocketAddress> found = LookUpHost(address.host, AF_UNSPEC, &error);
-  if (found.empty()) {
-    errno = EADDRNOTAVAIL;
-    return -1;
-  }
-  SocketAddress& first = found.front();
-  first.set_port(address.port);
-  const int fd = socket(first.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-  if (fd < 0) return -1;
-  const int one = 1;
-  setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
-  if (bind(fd, first.get(), sizeof(first.storage)) == 0 && listen(fd, kBacklog) == 0) return fd;
-  close(fd);
-  return -1;
-}
-
-uint16_t PortOf(int socket) {
-  sockaddr_storage address{};
-  socklen_t bytes = sizeof(address);
-  getsockname(socket, reinterpret_cast<sockaddr*>(&address), &bytes);
-  return ntohs(address.ss_family == AF_INET
-                   ? reinterpret_cast<const sockaddr_in*>(&address)->sin_port
-                   : reinterpret_cast<const sockaddr_in6*>(&address)->sin6_port);
+bool IsSameSocket(int a, int b) {
+  struct stat first = {};
+  struct stat second = {};
+  return fstat(a, &first) == 0 && fstat(b, &second) == 0 && first.st_dev == second.st_dev &&
+         first.st_ino == second.st_ino;
 }
 
 // Returns the remote address in the form that Caller::peer has.
@@ -178,26 +159,30 @@ absl::StatusOr<std::unique_ptr<HttpServer>> HttpServer::Start(const std::string&
                                                               Handler handler) {
   absl::StatusOr<Address> parsed = ParseAddress(address);
   if (!parsed.ok()) return parsed.status();
-  const int socket = Listen(*parsed);
+  std::string problem;
+  const std::vector<SocketAddress> found = LookUpHost(parsed->host, AF_UNSPEC, &problem);
+  const int socket = found.empty() ? -1 : ListenOn(found.front(), &parsed->port);
   if (socket < 0) {
-    return absl::UnavailableError(
-        absl::StrCat("http_address: cannot listen on ", address, ": ", std::strerror(errno)));
+    return absl::UnavailableError(absl::StrCat("http_address: cannot listen on ", address, ": ",
+                                               found.empty() ? problem : std::strerror(errno)));
   }
-  parsed->port = PortOf(socket);
   std::unique_ptr<HttpServer> server(
       new HttpServer(node, log_sink, permissions, certificates, std::move(handler)));
   server->address_ = parsed->ToString();
-  server->daemon_ = server->Run(socket);
+  server->socket_ = socket;
+  server->daemon_ = server->Run();
   if (server->daemon_ != nullptr) return server;
-  close(socket);
   return absl::UnavailableError("http_address: the HTTP server does not start");
 }
 
 HttpServer::~HttpServer() {
   if (daemon_ != nullptr) MHD_stop_daemon(daemon_);
+  close(socket_);
 }
 
-MHD_Daemon* HttpServer::Run(int socket) {
+MHD_Daemon* HttpServer::Run() {
+  const int socket = fcntl(socket_, F_DUPFD_CLOEXEC, 0);
+  if (socket < 0) return nullptr;
   unsigned flags = MHD_USE_EPOLL_INTERNAL_THREAD | MHD_USE_ITC;
   std::array<MHD_OptionItem, 5> tls = {{{MHD_OPTION_END, 0, nullptr}}};
   std::shared_ptr<const CertificateBundle> bundle;
@@ -227,26 +212,36 @@ MHD_Daemon* HttpServer::Run(int socket) {
     if (*body_bytes != 0) return MHD_NO;
     return Queue(connection, static_cast<HttpServer*>(self)->Respond(connection, path));
   };
-  return MHD_start_daemon(
+  MHD_Daemon* const daemon = MHD_start_daemon(
       flags, 0, nullptr, nullptr, on_request, this, MHD_OPTION_EXTERNAL_LOGGER, &IgnoreLog, nullptr,
       MHD_OPTION_LISTEN_SOCKET, socket, MHD_OPTION_CONNECTION_LIMIT, kConnectionsMax,
       MHD_OPTION_CONNECTION_TIMEOUT, kConnectionSilentSeconds, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
       kConnectionBytesMax, MHD_OPTION_ARRAY, tls.data(), MHD_OPTION_END);
+  // libmicrohttpd closes its socket after some failures, but not after others.
+  if (daemon == nullptr && IsSameSocket(socket, socket_)) close(socket);
+  return daemon;
 }
 
 void HttpServer::Reload() {
   const LogScope log(node_, log_sink_);
-  if (daemon_ == nullptr) return;
-  // A daemon keeps its certificate, so a new one takes over the socket.
+  if (daemon_ == nullptr) return Recover();
+  // A daemon keeps its certificate, so a new one takes over the port.
   const int socket = MHD_quiesce_daemon(daemon_);
-  MHD_Daemon* const next = Run(socket);
+  MHD_Daemon* const next = Run();
   AwaitNoConnections(daemon_);
   MHD_stop_daemon(std::exchange(daemon_, next));
-  if (next != nullptr) return;
   close(socket);
+  if (next != nullptr) return;
   Log(LogLevel::kError,
-      "admin: the HTTP server has stopped, because it does not accept the new "
-      "certificate");
+      "admin: the HTTP server does not start, because the process lacks descriptors, memory or "
+      "threads, or GnuTLS refuses the new certificate; trying again every tls_reload_ms");
+}
+
+void HttpServer::Recover() {
+  if (daemon_ != nullptr) return;
+  daemon_ = Run();
+  const LogScope log(node_, log_sink_);
+  if (daemon_ != nullptr) Log(LogLevel::kInfo, "admin: the HTTP server runs again");
 }
 
 HttpResponse HttpServer::Respond(MHD_Connection* connection, const std::string& path) {

@@ -53,6 +53,8 @@ class HttpServer {
 
   // Uses the current certificates for new connections. Only one thread may call this function.
   void Reload();
+  // Starts the server again if Reload has failed. Must be called on the thread that calls Reload.
+  void Recover();
 
   // Returns the address, with the port that the kernel chose.
   const std::string& address() const { return address_; }
@@ -68,8 +70,9 @@ class HttpServer {
         certificates_(certificates),
         handler_(std::move(handler)) {}
 
-  // Starts a daemon that accepts connections on `socket`. Returns nullptr on failure.
-  MHD_Daemon* Run(int socket);
+  // Starts a daemon that accepts connections on a duplicate of `socket_`. Returns nullptr on
+  // failure.
+  MHD_Daemon* Run();
   HttpResponse Respond(MHD_Connection* connection, const std::string& path);
 
   const NodeId node_;
@@ -80,6 +83,7 @@ class HttpServer {
   std::string address_;
   std::atomic<uint64_t> refused_{0};
   LogLimiter refusal_log_;
+  int socket_ = -1;               // Keeps the port, also while there is no daemon.
   MHD_Daemon* daemon_ = nullptr;  // nullptr after Reload has failed.
 };
 

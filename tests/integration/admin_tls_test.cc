@@ -125,8 +125,8 @@ TEST_F(AdminTlsTest, CaThatIsCommentedOutCountsAsRemoved) {
   EXPECT_TRUE(WaitUntil([&] { return List(stub.get()) == StatusCode::UNAVAILABLE; }));
 }
 
-TEST_F(AdminTlsTest, PortThatIsTakenWhileCaIsReplacedIsOpenedLater) {
-  // This socket shares the port with the first server, but not with its successor.
+TEST_F(AdminTlsTest, PortIsKeptWhileCaIsReplaced) {
+  // This socket shares the port with the first server, but would not with a second listener.
   const int rival = socket(AF_INET, SOCK_STREAM, 0);
   const auto share = [rival](int on) {
     EXPECT_EQ(setsockopt(rival, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)), 0);
@@ -142,17 +142,11 @@ TEST_F(AdminTlsTest, PortThatIsTakenWhileCaIsReplacedIsOpenedLater) {
   pair_ = std::make_unique<AdminPair>(options_);
   share(0);
 
-  const auto failed = std::make_shared<std::atomic<bool>>(false);
-  SetLogSink([failed](const LogLine& line) {
-    if (line.text.find("cannot listen") != std::string::npos) *failed = true;
-  });
   const TestCa next("next ca");
   WriteCertificates(next.IssueNode(1), "admin", &options_);
-  EXPECT_TRUE(WaitUntil([&] { return failed->load(); }));
-  SetLogSink(nullptr);
-  close(rival);
   const CertificateSet caller = next.IssueNode(2);
   EXPECT_TRUE(WaitUntil([&] { return List(StubOf(caller).get()) == StatusCode::OK; }));
+  close(rival);
 }
 
 TEST_F(AdminTlsTest, CertificatesOfAnotherNodeAreRefusedAtStart) {

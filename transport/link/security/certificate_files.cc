@@ -76,8 +76,9 @@ void CertificateFiles::StopWatching() {
   ended_.wait_for(kStopPatience) == std::future_status::ready ? thread_.join() : thread_.detach();
 }
 
-void CertificateFiles::Watch(std::function<void()> changed) {
+void CertificateFiles::Watch(std::function<void()> changed, std::function<void()> checked) {
   changed_ = std::move(changed);
+  checked_ = std::move(checked);
   std::promise<void> ended;
   ended_ = ended.get_future();
   try {
@@ -147,6 +148,7 @@ void CertificateFiles::Run() {
     MutexLock lock(&watch_mu_);
     if (stop_) return;
     if (changed) Take(std::move(bundle));
+    if (checked_) checked_();
     CheckExpiry();
   }
 }

@@ -47,9 +47,10 @@ class CertificateFiles : public std::enable_shared_from_this<CertificateFiles> {
   CertificateFiles(const CertificateFiles&) = delete;
   CertificateFiles& operator=(const CertificateFiles&) = delete;
 
-  // Starts the thread that watches the files. `changed` runs on that thread after each new bundle.
+  // Starts the thread that watches the files. `changed` runs on that thread after each new bundle,
+  // and `checked` after each check for changes.
   // REQUIRES: Watch was not called before.
-  void Watch(std::function<void()> changed);
+  void Watch(std::function<void()> changed, std::function<void()> checked = nullptr);
 
   // Ends the thread that watches the files. If the disk does not respond, the thread ends later,
   // but calls nothing any more. Idempotent.
@@ -80,6 +81,7 @@ class CertificateFiles : public std::enable_shared_from_this<CertificateFiles> {
 
   const Options options_;
   std::function<void()> changed_;
+  std::function<void()> checked_;
   Stamp seen_;           // The state of the files when they were last read.
   Stamp last_look_;      // The state of the files at the last check for changes.
   std::string refusal_;  // Why the files were refused when last read; empty if they were valid.
