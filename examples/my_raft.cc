@@ -8,7 +8,7 @@ class MyRaft : public hawser::RaftHandler {
  public:
   void OnMessage(hawser::NodeId from, hawser::GroupId group, const hawser::MessageView& message,
                  hawser::Lease lease) override {
-    // Pass the message to your Raft. Its bytes are valid while `lease` exists.
+    // Handle `message` now, or queue hawser::OwnedMessage(message, std::move(lease)).
   }
   void OnUnreachable(hawser::NodeId node, const hawser::LossReport& report) override {
     // Let your Raft send the lost entries again.

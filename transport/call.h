@@ -43,7 +43,8 @@ struct CallResult {
   absl::string_view text;
   // The response to Call.
   absl::string_view response;
-  // The response to CallAppend. Null unless `status` is kOk.
+  // The response to CallAppend. Null unless `status` is kOk. OwnedMessage keeps the message and
+  // its arrays beyond the callback.
   const MessageView* message = nullptr;
   // Keeps the data of `response` and `message` valid.
   Lease lease;

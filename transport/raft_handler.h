@@ -16,6 +16,7 @@
 #include "transport/content.h"
 #include "transport/election.h"
 #include "transport/ledger.h"
+#include "transport/owned_message.h"
 #include "transport/ownership.h"
 #include "transport/types.h"
 
@@ -44,9 +45,10 @@ class RaftHandler {
  public:
   virtual ~RaftHandler() = default;
 
-  // Handles a message from `from`. The data to which `message` refers is valid while `lease` or a
-  // Share of it exists. `message` itself and its arrays are only valid during the call. After
-  // OnMessage has returned, the message is acknowledged to its sender.
+  // Handles a message from `from`. `message` and its arrays, such as `entries`, are valid only
+  // during the call, even if you copy the struct. To keep the message, make an OwnedMessage of it.
+  // `lease` alone keeps only the bytes to which its string_views refer. After OnMessage has
+  // returned, the message is acknowledged to its sender.
   virtual void OnMessage(NodeId from, GroupId group, const MessageView& message, Lease lease) = 0;
 
   // Reports that messages to `node` were lost, or that the connection to it was lost. `report`

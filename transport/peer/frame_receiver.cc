@@ -45,7 +45,8 @@ FrameReceiver::FrameReceiver(Turn* turn, NodeId node, const CodecLimits& limits,
       message_bytes_max_(limits.message_bytes_max),
       merge_runs_(turn->options().merge_runs),
       leases_(std::move(leases)),
-      handler_(handler),
+      array_check_(turn->checks_holds() ? std::make_unique<ArrayCheck>(handler) : nullptr),
+      handler_(array_check_ != nullptr ? array_check_.get() : handler),
       calls_(calls),
       decoders_{MessageDecoder(limits), MessageDecoder(limits), MessageDecoder(limits)},
       run_(limits),
@@ -221,7 +222,14 @@ ABSL_ATTRIBUTE_NOINLINE CloseReason FrameReceiver::DeliverSpecial(DecodedMessage
   if (!turn_->BeforeMessage()) return CloseReason::kLocalStop;
   const uint64_t payload_bytes = PayloadBytes(*message);
   received_.Add(payload_bytes);
-  return calls_->OnMessage(*decoded, call, lane, LeaseOn(buffer, payload_bytes));
+  if (array_check_ == nullptr) {
+    return calls_->OnMessage(*decoded, call, lane, LeaseOn(buffer, payload_bytes));
+  }
+  CloseReason reason = CloseReason::kNone;
+  array_check_->Lend(*message, [&](const MessageView& lent) {
+    reason = calls_->OnMessage({decoded->group, lent}, call, lane, LeaseOn(buffer, payload_bytes));
+  });
+  return reason;
 }
 
 }  // namespace hawser

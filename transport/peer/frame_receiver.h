@@ -17,6 +17,7 @@
 #include "transport/memory/memory_budget.h"
 #include "transport/memory/receive_memory.h"
 #include "transport/ownership.h"
+#include "transport/peer/array_check.h"
 #include "transport/peer/call_table.h"
 #include "transport/peer/receive_limit.h"
 #include "transport/raft_handler.h"
@@ -107,6 +108,7 @@ class FrameReceiver {
   const uint64_t message_bytes_max_;
   const bool merge_runs_;
   const std::shared_ptr<LeaseAccount> leases_;
+  const std::unique_ptr<ArrayCheck> array_check_;  // Null without the self-check.
   RaftHandler* const handler_;
   CallTable* const calls_;
   std::array<MessageDecoder, kLaneCount> decoders_;  // By lane.

@@ -1,0 +1,39 @@
+#include "transport/peer/array_check.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <utility>
+
+namespace hawser {
+
+void ArrayCheck::Lend(const MessageView& message,
+                      absl::FunctionRef<void(const MessageView&)> deliver) {
+  entries_.assign(message.entries.begin(), message.entries.end());
+  responses_.assign(message.responses.begin(), message.responses.end());
+  message_ = message;
+  message_.entries = entries_;
+  message_.responses = responses_;
+  if (message.snapshot != nullptr) {
+    snapshot_ = *message.snapshot;
+    message_.snapshot = &snapshot_;
+  }
+  deliver(message_);
+
+  constexpr absl::string_view kText =
+      "HAWSER_SELF_CHECK: this message was read after its callback; keep it in an OwnedMessage";
+  EntryView overwritten;
+  overwritten.term = overwritten.index = UINT64_MAX;
+  overwritten.data = kText;
+  std::fill(entries_.begin(), entries_.end(), overwritten);
+  std::fill(responses_.begin(), responses_.end(), kText);
+  snapshot_ = {kText, kText, {}};
+  message_ = MessageView();
+  message_.context = kText;
+}
+
+void ArrayCheck::OnMessage(NodeId from, GroupId group, const MessageView& message, Lease lease) {
+  Lend(message,
+       [&](const MessageView& lent) { handler_->OnMessage(from, group, lent, std::move(lease)); });
+}
+
+}  // namespace hawser
