@@ -9,16 +9,19 @@
 // Restart a follower, and it catches up. Nodes that have RDMA cards use them. Unlike a Raft, this
 // program has no elections and no disk, so a restart of the leader begins a new log.
 
-#include <unistd.h>
-
 #include <algorithm>
+#include <condition_variable>
 #include <cstdlib>
+#include <deque>
 #include <iostream>
 #include <map>
 #include <mutex>
 #include <string>
+#include <thread>
+#include <utility>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "hawser/admin/admin_server.h"
 #include "hawser/transport/transport.h"
@@ -30,45 +33,21 @@ using hawser::NodeId;
 constexpr NodeId kLeader = 1;
 constexpr hawser::GroupId kGroup = 0;
 
-// The log of one node. The main thread calls Propose, and the transport's thread the callbacks.
+// What the leader and the followers have in common.
 class Replica : public hawser::RaftHandler {
  public:
-  explicit Replica(NodeId id)
-      : id_(id), term_(id == kLeader ? absl::ToUnixMillis(absl::Now()) : 0) {}
+  explicit Replica(NodeId id) : id_(id) {}
   void set_transport(hawser::Transport* transport) { transport_ = transport; }
 
-  void Propose(const std::string& data) {
-    const std::lock_guard<std::mutex> lock(mutex_);
-    log_.push_back(data);
-    for (const NodeId node : {2, 3}) SendAppends(node);
-  }
-
-  void OnMessage(NodeId from, hawser::GroupId, const MessageView& message, hawser::Lease) override {
-    const std::lock_guard<std::mutex> lock(mutex_);
-    if (message.type == MessageType::kApp) HandleAppend(message);
-    if (message.type == MessageType::kAppResp) HandleResponse(from, message);
-  }
-
-  // Hawser reports lost messages, but never sends them again.
-  void OnUnreachable(NodeId node, const hawser::LossReport&) override {
-    const std::lock_guard<std::mutex> lock(mutex_);
-    sent_[node] = stored_[node];
-    Resume(node);
-  }
-
-  void OnWritable(NodeId node) override {
-    const std::lock_guard<std::mutex> lock(mutex_);
-    Resume(node);
-  }
+  // Does the node's work on the main thread, and never returns.
+  virtual void Run() = 0;
 
   void OnPeerChange(NodeId node, bool up, hawser::LinkKind link, hawser::CloseReason) override {
-    const std::lock_guard<std::mutex> lock(mutex_);
-    std::cout << "node " << node << ": " << (up ? LinkKindName(link) : "down") << std::endl;
-    if (up) Resume(node);
+    Print(absl::StrCat("node ", node, ": ", up ? LinkKindName(link) : "down"));
   }
 
- private:
-  // Returns false if the queue is full or `node` is down. OnWritable or OnPeerChange follows.
+ protected:
+  // Returns false if the message is refused, because its queue is full or `node` is down.
   bool Send(NodeId node, MessageType type, MessageView message) {
     message.type = type;
     message.from = id_;
@@ -77,12 +56,81 @@ class Replica : public hawser::RaftHandler {
     return transport_->Send(node, kGroup, message) == hawser::SendResult::kAccepted;
   }
 
-  void Resume(NodeId node) {
-    if (id_ == kLeader) SendAppends(node);
-    if (node == kLeader) Respond(log_.size());
+  void Commit(uint64_t index) {
+    for (; commit_ < index; ++commit_)
+      Print(absl::StrCat("entry ", commit_ + 1, ": ", log_[commit_]));
   }
 
-  // Sends all unsent entries without waiting for responses, or else only the commit index.
+  static void Print(const std::string& line) { std::cout << line + "\n" << std::flush; }
+
+  const NodeId id_;
+  hawser::Transport* transport_ = nullptr;
+  uint64_t term_ = 0;  // The leader's start time.
+  uint64_t commit_ = 0;
+  std::vector<std::string> log_;
+};
+
+// Handles responses inside the callbacks, which it can do because it never waits for a disk.
+class Leader : public Replica {
+ public:
+  Leader() : Replica(kLeader) { term_ = absl::ToUnixMillis(absl::Now()); }
+
+  void Run() override {
+    std::thread([this] {
+      for (std::string line; std::getline(std::cin, line);) Propose(line);
+    }).detach();
+    // Each tick sends a heartbeat, or what could not be sent earlier.
+    for (;; absl::SleepFor(absl::Milliseconds(100))) {
+      const std::lock_guard<std::mutex> lock(mutex_);
+      for (const NodeId node : {2, 3}) SendAppends(node);
+    }
+  }
+
+  void OnMessage(NodeId from, hawser::GroupId, const MessageView& response,
+                 hawser::Lease) override {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    if (response.type != MessageType::kAppResp || response.term != term_) return;
+    const uint64_t end = response.reject ? response.reject_hint : response.index;
+    if (end < stored_[from]) {  // The follower has restarted.
+      sent_[from] = end;
+      SendAppends(from);
+    }
+    stored_[from] = end;
+    if (end <= commit_) return;
+    Commit(end);  // The leader and one follower are a majority.
+    for (const NodeId node : {2, 3}) SendAppends(node);
+  }
+
+  // Hawser reports lost messages, but never sends them again.
+  void OnUnreachable(NodeId node, const hawser::LossReport& report) override {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    sent_[node] = stored_[node];
+    for (const hawser::GroupLoss& loss : report.groups) {
+      // A follower lowers its limit while it lacks memory, so a repetition would be lost too.
+      if (loss.reason == hawser::LossReason::kOverPeerLimit) return;
+    }
+    SendAppends(node);
+  }
+
+  void OnWritable(NodeId node) override {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    SendAppends(node);
+  }
+
+ private:
+  bool Fits(NodeId node, const std::string& data) const {
+    return static_cast<int64_t>(data.size()) <= transport_->PayloadBytesMax(node, /*entries=*/1);
+  }
+
+  void Propose(const std::string& data) {
+    // An entry that no follower can receive would block all later ones.
+    if (!Fits(2, data) && !Fits(3, data)) return Print("refused: the line is too long");
+    const std::lock_guard<std::mutex> lock(mutex_);
+    log_.push_back(data);
+    for (const NodeId node : {2, 3}) SendAppends(node);
+  }
+
+  // Sends the unsent entries without waiting for responses, or else only the commit index.
   void SendAppends(NodeId node) {
     do {
       MessageView append;
@@ -90,15 +138,48 @@ class Replica : public hawser::RaftHandler {
       append.log_term = append.index == 0 ? 0 : term_;
       append.commit = commit_;
       hawser::EntryView entry;
-      if (append.index < log_.size()) {
+      if (append.index < log_.size() && Fits(node, log_[append.index])) {
         entry.term = term_;
         entry.index = append.index + 1;
         entry.data = log_[append.index];
         append.entries = absl::MakeConstSpan(&entry, 1);
       }
-      if (!Send(node, MessageType::kApp, append)) return;
-      sent_[node] += append.entries.size();
-    } while (sent_[node] < log_.size());
+      if (!Send(node, MessageType::kApp, append) || append.entries.empty()) return;
+    } while (++sent_[node] < log_.size());
+  }
+
+  std::mutex mutex_;                          // Protects the state of Replica too.
+  std::map<NodeId, uint64_t> sent_, stored_;  // The last index of each follower.
+};
+
+// Handles appends on the main thread, where a real follower would wait for its disk.
+class Follower : public Replica {
+ public:
+  using Replica::Replica;
+
+  void Run() override {
+    while (true) HandleAppend(Take().view());
+  }
+
+  void OnMessage(NodeId, hawser::GroupId, const MessageView& message,
+                 hawser::Lease lease) override {
+    if (message.type != MessageType::kApp) return;
+    hawser::OwnedMessage owned(message, std::move(lease));  // `message` ends with this call.
+    const std::lock_guard<std::mutex> lock(mutex_);
+    inbox_.push_back(std::move(owned));
+    arrived_.notify_one();
+  }
+
+  // The response to the next heartbeat replaces any that were lost.
+  void OnUnreachable(NodeId, const hawser::LossReport&) override {}
+
+ private:
+  hawser::OwnedMessage Take() {
+    std::unique_lock<std::mutex> lock(mutex_);
+    arrived_.wait(lock, [this] { return !inbox_.empty(); });
+    hawser::OwnedMessage message = std::move(inbox_.front());
+    inbox_.pop_front();
+    return message;
   }
 
   void HandleAppend(const MessageView& append) {
@@ -111,44 +192,16 @@ class Replica : public hawser::RaftHandler {
       if (entry.index == log_.size() + 1) log_.emplace_back(entry.data);
     }
     Commit(std::min<uint64_t>(append.commit, log_.size()));
-    Respond(append.index);
-  }
-
-  // Reports the end of the log to the leader, as a rejection if the log lacks the entry `previous`.
-  void Respond(uint64_t previous) {
     MessageView response;
-    response.reject = previous > log_.size();
-    response.index = response.reject ? previous : log_.size();
+    response.reject = append.index > log_.size();
+    response.index = response.reject ? append.index : log_.size();
     response.reject_hint = response.reject ? log_.size() : 0;
     Send(kLeader, MessageType::kAppResp, response);
   }
 
-  void HandleResponse(NodeId from, const MessageView& response) {
-    if (response.term != term_) return;
-    const uint64_t end = response.reject ? response.reject_hint : response.index;
-    if (end < stored_[from]) {  // The follower has restarted.
-      sent_[from] = end;
-      SendAppends(from);
-    }
-    stored_[from] = end;
-    if (end <= commit_) return;
-    Commit(end);  // The leader and one follower are a majority.
-    for (const NodeId node : {2, 3}) SendAppends(node);
-  }
-
-  void Commit(uint64_t index) {
-    for (; commit_ < index; ++commit_) {
-      std::cout << "entry " << commit_ + 1 << ": " << log_[commit_] << std::endl;
-    }
-  }
-
-  const NodeId id_;
-  hawser::Transport* transport_ = nullptr;
-  std::mutex mutex_;
-  uint64_t term_;  // The leader's start time.
-  uint64_t commit_ = 0;
-  std::vector<std::string> log_;
-  std::map<NodeId, uint64_t> sent_, stored_;  // The last index of each follower.
+  std::mutex mutex_;  // Protects only the inbox.
+  std::condition_variable arrived_;
+  std::deque<hawser::OwnedMessage> inbox_;
 };
 
 void Check(const absl::Status& status) {
@@ -175,7 +228,9 @@ int main(int argc, char** argv) {
   admin.tls_key_file = options.tls_key_file = "node" + words[0] + ".key";
   admin.tls_ca_file = options.tls_ca_file = "ca.crt";
 
-  Replica replica(id);
+  Leader leader;
+  Follower follower(id);
+  Replica& replica = id == kLeader ? static_cast<Replica&>(leader) : follower;
   const auto transport = hawser::Transport::Create(options, &replica);
   Check(transport.status());
   replica.set_transport(transport->get());
@@ -187,6 +242,5 @@ int main(int argc, char** argv) {
   Check(server.status());
   Check((*transport)->Start());
 
-  for (std::string line; id == kLeader && std::getline(std::cin, line);) replica.Propose(line);
-  pause();  // Ctrl-C ends the process.
+  replica.Run();  // Ctrl-C ends the process.
 }
