@@ -42,6 +42,11 @@ class ServiceTest(unittest.TestCase):
         self.check(10)
         self.assertRaisesRegex(Stalled, "`length`", self.check, 11)
 
+    def test_slow_snapshot_gets_a_limited_time(self) -> None:
+        self.service.allow_slow_snapshot()
+        self.check(18)
+        self.assertRaisesRegex(Stalled, "last 18 s", self.check, 19)
+
     def test_responses_that_come_later_and_later_are_an_outage(self) -> None:
         with self.assertRaises(Stalled):
             for now in range(30):

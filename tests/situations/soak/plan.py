@@ -19,9 +19,6 @@ PATH_COMMAND_BYTES_MAX = 256 * KIB
 OLD_COMMAND_BYTES_MAX = 16 * KIB
 # An append of NuRaft has up to 100 commands, and must arrive within the lease (docs/nuraft.md).
 LONG_PATH_LEASE_COMMAND_BYTES_MAX = 512
-# After an outage on a long path, plain TCP needs over 10 s for 8 MiB. Writes wait that long if the
-# majority needs the receiver.
-LONG_PATH_SNAPSHOT_MIB_MAX = 3
 # How far a size can be from its power of two. Headers move the thresholds of the code that far.
 DISTANCE_MAX = 300
 LOAD_S = 1  # Between two pauses, with Raft.needs_pauses.
@@ -111,9 +108,6 @@ class Plan:
             return LONG_PATH_LEASE_COMMAND_BYTES_MAX
         return PATH_COMMAND_BYTES_MAX if self.path else COMMAND_BYTES_MAX
 
-    def snapshot_mib(self, usual: int) -> int:
-        return min(usual, LONG_PATH_SNAPSHOT_MIB_MAX) if self.path_is_long else usual
-
     def read_requests(self, transport: str) -> list[str]:
         has_lease = self.lease and (transport == "hawser" or self.raft.lease == "raft")
         return ["length"] * self.raft.has_reads + ["leased_length"] * has_lease
@@ -167,6 +161,8 @@ def _choose_path(plan: Plan) -> None:
 def _choose_network(plan: Plan) -> None:
     rng, turn = plan.generator("network"), plan.seed % ROTATION
     plan.card = turn == 0
+    if plan.card and plan.generator("polling").random() < 0.5:
+        plan.options["rdma_spin_us_max"] = 500
     plan.path_is_long = turn == 1
     if plan.path_is_long or plan.seed % SHORT_PATH_STEP == 2:
         _choose_path(plan)

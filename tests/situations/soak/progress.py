@@ -8,6 +8,9 @@ from typing import Hashable, Iterable, NamedTuple, Sequence
 from waiting import Stalled
 
 OUTAGE_S = 10
+# After an outage on a long path, plain TCP needs up to 12 s for a snapshot of 8 MiB. Writes wait for
+# it if the majority needs its receiver. OUTAGE_S has room for a third of that time.
+SLOW_SNAPSHOT_S = 8
 LAG_S = 10
 # etcd, hashicorp/raft and NuRaft look for the end of a follower's valid log entry by entry, and
 # send a whole append for each step.
@@ -63,6 +66,9 @@ class Service:
         self._calm_since = now
         # Times of sending count, so that a queue that grows is an outage, although it moves.
         self._sent_at = dict.fromkeys(requests, -math.inf)
+
+    def allow_slow_snapshot(self) -> None:
+        self._outage_s += SLOW_SNAPSHOT_S
 
     def record_success(self, request: str, sent_at: float) -> None:
         with self._lock:

@@ -111,15 +111,14 @@ def _drop_missed_entries(storm: Storm) -> int:
     done: list[object] = []
     running = storm.cluster.running()  # Each of them can become the sender.
     for member in running:
-        member.send("snapshot", storm.plan.snapshot_mib(faults.SNAPSHOT_MIB),
-                    on_success=done.append)
+        member.send("snapshot", faults.SNAPSHOT_MIB, on_success=done.append)
     storm.wait_for(lambda: len(done) == len(running), SNAPSHOT_TIMEOUT_S)
     return dropped
 
 
 def snapshot(storm: Storm, rng: random.Random, member: Member, seconds: float) -> None:
     """Makes a member and the leader drop their logs."""
-    ballast_mib = storm.plan.snapshot_mib(rng.choice((0, 0, 1, 3, 8)))
+    ballast_mib = rng.choice((0, 0, 1, 3, 8))
     for each in dict.fromkeys((storm.watcher.leader, member)):
         storm.note(f"{each}: snapshot with {ballast_mib} MiB")
         with suppress(NotYet):

@@ -145,6 +145,8 @@ class Trial:
                 clients.fill_path(calm_s)
             self._await_service(watcher, service)
             self._note(name)
+            if self.plan.path_is_long:
+                service.allow_slow_snapshot()
             schedule.run(storm, min(STORM_S, max(STORM_S_MIN, deadline - time.monotonic())))
             self._note("all faults have ended")
             self._await_service(watcher, service)
@@ -200,7 +202,7 @@ class Trial:
                 self._note(f"{watcher.leader}: snapshot for the waiting {names}")
                 print(f"    {self.plan.raft.name} needs a new snapshot for {names}", flush=True)
                 with suppress(NotYet):
-                    watcher.leader.request("snapshot", self.plan.snapshot_mib(faults.SNAPSHOT_MIB))
+                    watcher.leader.request("snapshot", faults.SNAPSHOT_MIB)
 
     def _check_leaks(self, at_first: leaks.Resources) -> None:
         self._note("looking for leaks")
