@@ -23,9 +23,9 @@ _CODECS = {
 _CARD = {
     "both nodes poll": "`spin_us` = 200, commits back to back",
     "both poll, with encryption": "`spin_us` = 200, with encryption",
-    "Send from another thread": "default options, back to back, `Send` from another thread",
+    "Send from another thread": "no `spin_us`, back to back, `Send` from another thread",
     "descriptor and PollOnce, 100 us between commits":
-        "default options, 100 µs between commits, descriptor and `PollOnce`",
+        "no `spin_us`, 100 µs between commits, descriptor and `PollOnce`",
     "descriptor and Poll, which sleeps for the response":
         "100 µs between commits, with `Poll`, so that the leader sleeps too",
     "the same over gRPC": "100 µs between commits, over gRPC on loopback, with `PollOnce`",
