@@ -8,12 +8,12 @@ namespace hawser {
 namespace {
 
 // A message that is being sent, and the memory to which its view refers.
-struct OwnedMessage {
+struct HeldRaftpb {
   std::unique_ptr<raftpb::Message> message;
   ViewScratch scratch;
 };
 
-void DeleteOwned(void* argument) { delete static_cast<OwnedMessage*>(argument); }
+void DeleteOwned(void* argument) { delete static_cast<HeldRaftpb*>(argument); }
 
 }  // namespace
 
@@ -24,7 +24,7 @@ SendResult Send(Transport* transport, NodeId node, GroupId group, const raftpb::
 
 SendResult Send(Transport* transport, NodeId node, GroupId group,
                 std::unique_ptr<raftpb::Message>* message) {
-  auto owned = std::make_unique<OwnedMessage>();
+  auto owned = std::make_unique<HeldRaftpb>();
   owned->message = std::move(*message);
   const MessageView view = ViewOf(*owned->message, &owned->scratch);
   const SendResult result = transport->Send(node, group, view, Hold{DeleteOwned, owned.get()});
