@@ -99,6 +99,14 @@ class ReplicatedLogTest(unittest.TestCase):
         self.variables = {"LD_PRELOAD": CARD, "HAWSER_CARD": tempfile.mkdtemp(dir=self.scratch)}
         self.check_restarts("rdma")
 
+    def test_line_above_the_limit_is_refused_and_stops_no_other(self) -> None:
+        self.start(1)
+        self.start(2)
+        print("x" * (256 << 20), file=self.nodes[1].stdin)
+        self.propose(10)
+        self.wait_for(1, "refused: the line is too long")
+        self.check_logs(1, 2)
+
     def test_restarted_leader_begins_a_new_log(self) -> None:
         self.start(2)
         for data in ("old", "new"):

@@ -32,7 +32,7 @@ TEST_P(HawserDumpTest, EachMessageIsOneLine) {
     ASSERT_EQ(result.error, "");
     ASSERT_EQ(lines.size(), made.messages().size());
     for (size_t at = 0; at < lines.size(); ++at) {
-      const OwnedMessage& sent = made.messages()[at];
+      const SampleMessage& sent = made.messages()[at];
       EXPECT_TRUE(absl::StartsWith(lines[at], absl::StrCat("{\"seq\":", at, ","))) << lines[at];
       EXPECT_TRUE(absl::StrContains(lines[at], absl::StrCat("\"group\":", sent.group(), ",")))
           << lines[at];

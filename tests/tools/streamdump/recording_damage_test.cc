@@ -32,7 +32,7 @@ Outcome Read(const std::string& file, const RecordingMaker& made) {
         ++outcome.changed;
         return;
       }
-      const OwnedMessage& sent = made.messages()[at];
+      const SampleMessage& sent = made.messages()[at];
       if (message.decoded->group == sent.group() && message.decoded->message == sent.view()) {
         return;
       }

@@ -26,7 +26,7 @@ std::string RaftpbOf(const MessageView& message) {
 
 }  // namespace
 
-OwnedMessage::OwnedMessage(uint64_t group, std::string raftpb)
+SampleMessage::SampleMessage(uint64_t group, std::string raftpb)
     : group_(group), raftpb_(std::move(raftpb)) {
   EXPECT_EQ(decoder_.Decode(raftpb_, &view_), DecodeError::kNone);
 }

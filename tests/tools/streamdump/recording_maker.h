@@ -19,10 +19,10 @@
 namespace hawser {
 
 // A message of a group, which owns the bytes that its view refers to.
-class OwnedMessage {
+class SampleMessage {
  public:
   // `raftpb` is the encoded message.
-  OwnedMessage(uint64_t group, std::string raftpb);
+  SampleMessage(uint64_t group, std::string raftpb);
 
   uint64_t group() const { return group_; }
   const MessageView& view() const { return view_; }
@@ -55,7 +55,7 @@ class RecordingMaker {
   void Control(FrameType type, absl::string_view body);
 
   const std::string& file() const { return file_; }
-  const std::deque<OwnedMessage>& messages() const { return messages_; }
+  const std::deque<SampleMessage>& messages() const { return messages_; }
   // Returns true if the byte at `at` is entry or snapshot data that no checksum protects.
   bool IsPayload(size_t at) const { return payload_[at] != 0; }
 
@@ -75,7 +75,7 @@ class RecordingMaker {
   std::array<MessageEncoder, kLaneCount> encoders_;
   std::string file_;
   std::string payload_;
-  std::deque<OwnedMessage> messages_;
+  std::deque<SampleMessage> messages_;
   uint32_t seed_ = 0;
   uint32_t sequence_ = 0;
   uint32_t epoch_ = 0;

@@ -1,4 +1,4 @@
-// Each rule of SendPolicy has a test here that fails without it. A rule needs a class of scenarios
+// Runs the scenarios that need the main rules of SendPolicy. A rule needs a class of scenarios
 // that otherwise loses a fifth of its rate or commit time, or has more elections.
 
 #include <gtest/gtest.h>

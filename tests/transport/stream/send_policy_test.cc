@@ -141,5 +141,25 @@ TEST_F(SendPolicyTest, FramesAreSmallOnlyWhileASlowPathHasABacklog) {
   EXPECT_EQ(policy_.limits().frame_bytes, SendLimits().frame_bytes);
 }
 
+TEST_F(SendPolicyTest, LateTurnExpiresWithoutAFurtherBacklog) {
+  policy_.OnTurn(50 * kMs, now_ns_);
+  policy_.OnPath({400000, 40 * kMs}, now_ns_ + 500 * kMs);
+  EXPECT_EQ(policy_.limits().unsent_bytes, 540000u);
+  policy_.OnPath({400000, 40 * kMs}, now_ns_ + 600 * kMs);
+  EXPECT_EQ(policy_.limits().unsent_bytes, 140000u);
+}
+
+// A window that had grown without being used could not limit a later queue.
+TEST_F(SendPolicyTest, WindowGrowsOnlyWhileAThirdOfItIsUsed) {
+  policy_.OnPong(50 * kMs);
+  RoundTrip(window(), 100);  // Ends the start.
+  const size_t before = window();
+  for (int i = 0; i < 20; ++i) RoundTrip(before / 4, 50);
+  EXPECT_EQ(window(), before);
+  for (int i = 0; i < 20; ++i) RoundTrip(before, 50);
+  EXPECT_GT(window(), 2 * before);
+  EXPECT_LE(window(), 6 * before);
+}
+
 }  // namespace
 }  // namespace hawser

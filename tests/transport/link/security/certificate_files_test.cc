@@ -137,6 +137,12 @@ TEST_F(CertificateFilesTest, KeyThatEverybodyCanReadIsLogged) {
   SetLogSink(nullptr);
 }
 
+TEST_F(CertificateFilesTest, SmallFilesTakeLittleMemory) {
+  const auto bundle = (*CertificateFiles::Open(options_))->current();
+  const CertificateSet& set = bundle->set;
+  EXPECT_LT(set.certificate.capacity() + set.key.capacity() + set.ca.capacity(), 16384u);
+}
+
 TEST_F(CertificateFilesTest, ChangedFilesAreLoaded) {
   auto files = *CertificateFiles::Open(options_);
   std::atomic<int> changes{0};
