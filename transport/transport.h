@@ -200,7 +200,8 @@ class Transport {
   // arrives, because the peer may be working on it.
   //
   // `done` runs exactly once, on the thread of the event loop, and not inside the method that
-  // starts the call. Exception: after Stop, `done` runs inside that method.
+  // starts the call. Exception: after Stop, `done` runs inside that method, so it must not repeat a
+  // call whose CallResult::refusal is SendResult::kStopped.
 
   // Calls `endpoint` of `node`. `request` is copied. Calls in one lane arrive in the order in which
   // they were made, and so do their responses. Requests and responses over 1 KiB

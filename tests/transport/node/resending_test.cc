@@ -64,6 +64,20 @@ TEST_F(ResendingTest, MessageOverThePeersLimitIsReportedInLaterTurnsWhileOtherGr
   EXPECT_TRUE(cluster_.RunUntil([&] { return b_->raft.MessageCount() == kRepetitions; }));
 }
 
+TEST_F(ResendingTest, PauseBetweenReportsOfOneMessageDelaysNoOtherGroup) {
+  const TestAppend large(1, std::string(200000, 'x'));
+  send_ = [&] { a_->Send(2, /*group=*/0, large.view()); };
+  on_unreachable = [&] { Repeat(); };
+  Repeat();
+  cluster_.RunFor(100);
+  EXPECT_LT(repetitions_, 25);
+  for (uint64_t index = 0; index < 10; ++index) {
+    a_->Send(2, /*group=*/1, TestAppend(index).view());
+    cluster_.RunFor(1);
+    EXPECT_EQ(a_->Describe(2).ledger.queued.messages, 1u);
+  }
+}
+
 TEST_F(ResendingTest, RefusedCallEndsInALaterTurn) {
   a_->Call(2, "uses_up_calls_max", "", /*deadline_ms=*/0, [](CallResult) {});
   send_ = [&] { a_->Call(2, "put", "", /*deadline_ms=*/0, [&](CallResult) { Repeat(); }); };
