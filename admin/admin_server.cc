@@ -2,6 +2,9 @@
 
 #include <grpcpp/grpcpp.h>
 #include <grpcpp/health_check_service_interface.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include <chrono>
@@ -64,6 +67,17 @@ void SetArguments(const AdminOptions& options, grpc::ServerBuilder* builder) {
   grpc::ResourceQuota quota;
   quota.Resize(options.memory_bytes_max);
   builder->SetResourceQuota(quota);
+}
+
+// Sets the options that gRPC's own listener would set. Returns false if the caller has gone, as a
+// health check does, because gRPC would log an error for each such connection.
+bool PrepareForGrpc(int socket) {
+  const int on = 1;
+  setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+  setsockopt(socket, IPPROTO_TCP, TCP_USER_TIMEOUT, &kKeepaliveTimeoutMs, sizeof(int));
+  sockaddr_storage remote = {};
+  socklen_t bytes = sizeof(remote);
+  return getpeername(socket, reinterpret_cast<sockaddr*>(&remote), &bytes) == 0;
 }
 
 // Responds to /ready. Depends only on this process.
@@ -181,7 +195,7 @@ class AdminServer::Impl {
   // Passes an accepted connection to the gRPC server.
   void Serve(int listener, int socket) {
     MutexLock lock(&acceptor_mu_);
-    if (acceptor_ == nullptr) {
+    if (acceptor_ == nullptr || !PrepareForGrpc(socket)) {
       close(socket);
       return;
     }
@@ -207,6 +221,9 @@ class AdminServer::Impl {
     // gRPC verifies a caller only in the handshake, and cannot close single connections.
     Log(LogLevel::kInfo, "admin: a CA may have been removed, so all callers must connect again");
     RestartGrpc();
+    if (server_ != nullptr) return;
+    Log(LogLevel::kError,
+        "admin: the gRPC server does not start; trying again every tls_reload_ms");
   }
 
   // Starts the servers that Reload could not start.

@@ -1,7 +1,6 @@
 #include "admin/server/admin_port.h"
 
 #include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
@@ -17,14 +16,12 @@
 
 namespace hawser::admin {
 
-int ListenOn(SocketAddress host, uint16_t* port) {
+int ListenOn(SocketAddress host, bool dual_stack, uint16_t* port) {
   const int fd = socket(host.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (fd < 0) return -1;
   const int on = 1;
-  const int off = 0;
   setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
-  setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-  setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off));
+  if (const int off = 0; dual_stack) setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off));
   host.set_port(*port);
   socklen_t bytes = sizeof(host.storage);
   if (bind(fd, host.get(), bytes) != 0 || listen(fd, SOMAXCONN) != 0 ||
@@ -78,7 +75,7 @@ int AdminPort::AddHost(const std::string& host) {
   std::string problem;
   int error = EADDRNOTAVAIL;
   for (const SocketAddress& found : LookUpHost(host, AF_UNSPEC, &problem)) {
-    const int socket = ListenOn(found, &address_.port);
+    const int socket = ListenOn(found, /*dual_stack=*/true, &address_.port);
     error = socket < 0 ? errno : 0;
     if (socket >= 0) sockets_.push_back(socket);
   }

@@ -17,8 +17,9 @@
 namespace hawser::admin {
 
 // Returns a socket that listens on `host` at `*port`, or -1 and sets errno. If `*port` is 0, stores
-// the port that the kernel has chosen.
-int ListenOn(SocketAddress host, uint16_t* port);
+// the port that the kernel has chosen. With `dual_stack`, the wildcard of IPv6 includes IPv4
+// whatever the default of the system is.
+int ListenOn(SocketAddress host, bool dual_stack, uint16_t* port);
 
 // Listens on all IP addresses of a host. gRPC's own listener would stop for good after a lack of
 // descriptors, and would give up its port whenever the gRPC server is replaced.

@@ -161,7 +161,8 @@ absl::StatusOr<std::unique_ptr<HttpServer>> HttpServer::Start(const std::string&
   if (!parsed.ok()) return parsed.status();
   std::string problem;
   const std::vector<SocketAddress> found = LookUpHost(parsed->host, AF_UNSPEC, &problem);
-  const int socket = found.empty() ? -1 : ListenOn(found.front(), &parsed->port);
+  const int socket =
+      found.empty() ? -1 : ListenOn(found.front(), /*dual_stack=*/false, &parsed->port);
   if (socket < 0) {
     return absl::UnavailableError(absl::StrCat("http_address: cannot listen on ", address, ": ",
                                                found.empty() ? problem : std::strerror(errno)));
