@@ -8,6 +8,10 @@ namespace hawser {
 
 void ArrayCheck::Lend(const MessageView& message,
                       absl::FunctionRef<void(const MessageView&)> deliver) {
+  if (message.entries.size() > entries_.capacity()) {
+    outgrown_.push_back(std::exchange(entries_, {}));
+    entries_.reserve(2 * message.entries.size());
+  }
   entries_.assign(message.entries.begin(), message.entries.end());
   responses_.assign(message.responses.begin(), message.responses.end());
   message_ = message;

@@ -34,6 +34,7 @@ class ArrayCheck final : public RaftHandler {
   RaftHandler* const handler_;
   MessageView message_;
   std::vector<EntryView> entries_;
+  std::vector<std::vector<EntryView>> outgrown_;  // Earlier arrays, which stay overwritten.
   std::vector<absl::string_view> responses_;
   SnapshotView snapshot_;
 };
