@@ -53,7 +53,8 @@ using MemoryCharge = std::shared_ptr<void>;
 // Sends and receives the Raft messages of one node.
 //
 // A process has one Transport for each node id, usually one in total. The application creates and
-// owns it. The Transport owns its sockets, its buffers and, in LoopMode::kThread, one thread.
+// owns it. The Transport owns its sockets, its buffers and, in LoopMode::kThread, the thread of its
+// event loop. docs/architecture.md lists the threads for work that can block.
 //
 // Threads: every method can be called on any thread unless its comment says otherwise. All
 // callbacks run on one thread, one at a time. In LoopMode::kPoll this is the thread inside Poll.
