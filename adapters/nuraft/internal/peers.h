@@ -59,7 +59,9 @@ class NuRaftPeers {
 
   // A server. Exists as long as the NuRaftPeers, whose mutex guards its members.
   struct Peer {
-    NodeId node = 0;
+    explicit Peer(NodeId id) : node(id) {}
+
+    const NodeId node;        // Can be read without the mutex.
     std::string address;      // Empty if the server is not a peer of the transport.
     std::string resolved;     // What the custom resolver has returned for `address`.
     int resolver_rounds = 0;  // For how many rounds the resolver is not asked again.
@@ -288,11 +290,7 @@ class NuRaftPeers {
   static constexpr int kExcludedRounds = 10000 / kRoundMs;
 
   // Requires mu_.
-  Peer* Find(NodeId node) {
-    Peer* peer = &peers_[node];
-    peer->node = node;
-    return peer;
-  }
+  Peer* Find(NodeId node) { return &peers_.try_emplace(node, node).first->second; }
 
   // Adds, changes or removes a peer of the transport. Requires mu_.
   void SetAddress(Peer* peer, const std::string& address) {
