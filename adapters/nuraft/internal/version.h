@@ -1,8 +1,9 @@
 #ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_VERSION_H_
 #define HAWSER_ADAPTERS_NURAFT_INTERNAL_VERSION_H_
 
-// Hides the differences between NuRaft 3.0.0 and later commits. NuRaft's headers have no version
-// number, so this file looks for their members.
+// Hides the differences between the supported versions: eBay's NuRaft from 3.0.0 to commit 0b01b18.
+// Later commits are untested, and forks are not supported. NuRaft's headers have no version number,
+// so this file looks for their members.
 
 #include <cstdint>
 #include <libnuraft/nuraft.hxx>
@@ -22,7 +23,11 @@ template <typename T>
 using NuRaftExtraFlags = decltype(&T::get_extra_flags);
 template <typename T>
 using NuRaftIoContext = decltype(&T::custom_io_context_);
+template <typename T>
+using NuRaftSeveralListeners = decltype(&T::rpc_listeners_);
 
+static_assert(!kNuRaftHas<NuRaftSeveralListeners, ::nuraft::context>,
+              "this NuRaft looks like ClickHouse's fork: Hawser supports only eBay's NuRaft");
 static_assert(kNuRaftHas<NuRaftCatchingUp, ::nuraft::srv_state>,
               "this NuRaft is too old: Hawser needs NuRaft 3.0.0 or later");
 
