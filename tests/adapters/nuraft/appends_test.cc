@@ -220,6 +220,8 @@ struct Member {
 class NuRaftClusterTest : public testing::Test {
  protected:
   void SetUp() override {
+    // is_leader is already true while the log is empty, and no follower lacks anything.
+    ASSERT_TRUE(Until([&] { return leader_.raft->get_committed_log_idx() > 0; }));
     ASSERT_TRUE(Until([&] { return leader_.raft->is_leader() && Distance(2) + Distance(3) == 0; }));
   }
 
