@@ -117,6 +117,12 @@ class NuRaftInternals {
     for (const auto& [id, peer] : server_.*&Access::peers_) peer->set_matched_idx(0);
   }
 
+  // True if this server has begun to remove the server `id`, in any term.
+  bool WasAskedToLeave(int32_t id) const {
+    const ::nuraft::peer* const peer = FindPeer(id);
+    return peer != nullptr && peer->is_leave_flag_set();
+  }
+
   // Forgets the server that this one has removed as a leader, if a later configuration has dropped
   // its peer. NuRaft would never count that server's votes, even if the server is added again.
   void FinishRemoval() {
@@ -136,6 +142,14 @@ class NuRaftInternals {
     const uint64_t next = peer->get_next_log_idx();
     if (peer->get_matched_idx() > index || next <= index || next > rejected + 1) return;
     peer->set_next_log_idx(index + 2);
+  }
+
+  // Drops the snapshot, if any, that this server was sending to `follower`.
+  void DropSnapshot(int32_t follower) {
+    ::nuraft::peer* const peer = FindPeer(follower);
+    if (peer == nullptr || HasEnded(server_)) return;
+    const std::lock_guard<std::mutex> lock(peer->get_lock());
+    (server_.*&Access::clear_snapshot_sync_ctx)(*peer);
   }
 
   // Drops a snapshot of which `follower` has confirmed nothing. If appends make it needless, NuRaft

@@ -123,6 +123,8 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
   NuRaftTransport* hawser() { return hawser_.get(); }
 
   void listen(::nuraft::ptr<::nuraft::raft_server>& server) override {
+    // Requests need their guard during the probe, and if Hawser is not used after it.
+    if (!*use_hawser_) hawser_->servers_.Set(/*group=*/0, server, hawser_.get());
     listener_->listen(server);
     if (*use_hawser_ || ProbeAsio(*server)) {
       hawser_->listen(server);
@@ -165,15 +167,15 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
               uint64_t timeout_ms) override {
       const bool connected = *use_hawser_ && hawser_->Connect(request->get_dst(), endpoint_);
       if (connected) return hawser_client_->send(request, when_done, timeout_ms);
+      ::nuraft::rpc_handler guarded = hawser_->servers_.Guard(/*group=*/0, *request, when_done);
       if (const ::nuraft::ptr<::nuraft::rpc_client> client = AsioClient()) {
-        ::nuraft::rpc_handler watched =
-            view_->Watch(request->get_dst(), hawser_->servers_.OnStockSend(*request, when_done));
+        ::nuraft::rpc_handler watched = view_->Watch(request->get_dst(), std::move(guarded));
         return client->send(request, watched, timeout_ms);
       }
       ::nuraft::ptr<::nuraft::resp_msg> no_response;
       auto error = std::make_shared<::nuraft::rpc_exception>(
           absl::StrCat("the endpoint \"", endpoint_, "\" is not host:port"), request);
-      when_done(no_response, error);
+      guarded(no_response, error);
     }
     uint64_t get_id() const override { return hawser_client_->get_id(); }
     bool is_abandoned() const override { return false; }

@@ -220,14 +220,15 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     // Sends `request`. `when_done` is called once, with a response or an exception.
     void send(::nuraft::ptr<::nuraft::req_msg>& request, ::nuraft::rpc_handler& when_done,
               uint64_t timeout_ms) override {
-      if (!executor_) return owner_->Refuse(request, when_done, kNuRaftNoThread);
+      const auto refuse = [&](const char* why) { owner_->Refuse(group_, request, when_done, why); };
+      if (!executor_) return refuse(kNuRaftNoThread);
       NuRaftPeers::Peer* const peer = PeerFor(*request);
-      if (peer == nullptr) return owner_->Refuse(request, when_done, "no server has this address");
+      if (peer == nullptr) return refuse("no server has this address");
       if (!owner_->servers_.MaySend(group_, request.get())) {
-        return owner_->Refuse(request, when_done, "the leader can still have its lease");
+        return refuse("the leader can still have its lease");
       }
       if (FollowsLoss(peer, *request)) {
-        return owner_->Refuse(request, when_done, "the connection was lost after the last append");
+        return refuse("the connection was lost after the last append");
       }
       owner_->Send(group_, peer, channel_, executor_, request, when_done, timeout_ms);
     }
@@ -459,13 +460,13 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   }
 
   // Ends `request` with an error, without sending it.
-  void Refuse(const ::nuraft::ptr<::nuraft::req_msg>& request,
+  void Refuse(GroupId group, const ::nuraft::ptr<::nuraft::req_msg>& request,
               const ::nuraft::rpc_handler& when_done, const char* why) {
     Start();
     CallResult result;
     result.status = CallStatus::kNotSent;
     result.text = why;
-    responses_.Finish(request, when_done, result);
+    responses_.Finish(request, servers_.Guard(group, *request, when_done), result);
   }
 
   void Send(GroupId group, NuRaftPeers::Peer* peer, std::shared_ptr<NuRaftChannel> channel,

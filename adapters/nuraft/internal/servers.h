@@ -18,7 +18,6 @@
 #include "absl/strings/string_view.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
-#include "adapters/nuraft/internal/append_responses.h"
 #include "adapters/nuraft/internal/calls.h"
 #include "adapters/nuraft/internal/forwards.h"
 #include "adapters/nuraft/internal/large_responses.h"
@@ -28,6 +27,7 @@
 #include "adapters/nuraft/internal/peers.h"
 #include "adapters/nuraft/internal/read_lease.h"
 #include "adapters/nuraft/internal/requests.h"
+#include "adapters/nuraft/internal/term_guard.h"
 #include "adapters/nuraft/internal/timers.h"
 #include "adapters/nuraft/internals.h"
 #include "adapters/nuraft/voter.h"
@@ -63,7 +63,7 @@ class NuRaftServers {
       added.server = server;
       added.voter = std::make_shared<NuRaftVoter>(&options_, transport_, group, server, timers);
       added.forwards = std::make_shared<NuRaftForwards>(&options_, transport_, server, own_timers_);
-      added.responses = std::make_shared<NuRaftAppendResponses>(server);
+      added.guard = std::make_shared<NuRaftTermGuard>(server);
       added.lease = std::make_shared<NuRaftReadLease>(&options_);
       if (options_.fast_election != FastElection::kOff) Remember(server);
     }
@@ -213,22 +213,21 @@ class NuRaftServers {
   // Without `renews_lease`, the response does not count for HasLease.
   ::nuraft::rpc_handler OnSend(GroupId group, const ::nuraft::req_msg& request,
                                ::nuraft::rpc_handler when_done, bool renews_lease) {
-    if (request.get_type() != ::nuraft::append_entries_request) return when_done;
     const Member member = Find(group);
     if (member.server == nullptr) return when_done;
+    when_done = member.guard->Guard(request, std::move(when_done));
+    if (request.get_type() != ::nuraft::append_entries_request) return when_done;
     member.voter->OnLeads(request.get_term());
     member.forwards->OnLeads(request.get_term());
-    when_done = member.responses->Guard(request, std::move(when_done));
     if (!renews_lease) return when_done;
     return member.lease->Watch(member.server->get_current_params(), request, std::move(when_done));
   }
-  // Like OnSend, for a request that NuRaftMigration sends over NuRaft's transport.
-  ::nuraft::rpc_handler OnStockSend(const ::nuraft::req_msg& request,
-                                    ::nuraft::rpc_handler when_done) const {
-    if (request.get_type() != ::nuraft::append_entries_request) return when_done;
-    const std::shared_ptr<NuRaftAppendResponses> responses = Find(/*group=*/0).responses;
-    if (responses == nullptr) return when_done;
-    return responses->Guard(request, std::move(when_done));
+  // Like OnSend, for a request that is refused, or that travels over NuRaft's transport.
+  ::nuraft::rpc_handler Guard(GroupId group, const ::nuraft::req_msg& request,
+                              ::nuraft::rpc_handler when_done) const {
+    const std::shared_ptr<NuRaftTermGuard> guard = Find(group).guard;
+    if (guard == nullptr) return when_done;
+    return guard->Guard(request, std::move(when_done));
   }
   // Must be called in rpc_client::send for each object of a snapshot, because NuRaft has then
   // finished reading it, and holds no lock of the peer. For `overlapped`, see NuRaftOpenRequests.
@@ -278,8 +277,8 @@ class NuRaftServers {
   using WeakServer = std::weak_ptr<::nuraft::raft_server>;
 
   struct Member : NuRaftReplica {
-    std::shared_ptr<NuRaftAppendResponses> responses;  // Null without a server.
-    std::shared_ptr<NuRaftReadLease> lease;            // Null without a server.
+    std::shared_ptr<NuRaftTermGuard> guard;  // Null without a server.
+    std::shared_ptr<NuRaftReadLease> lease;  // Null without a server.
     std::shared_ptr<NuRaftRequests> requests;
   };
 

@@ -38,6 +38,8 @@ enum class Kind { kAsio, kMigration, kMigrationWithoutOptions, kFinished };
 class Server {
  public:
   explicit Server(int id) : state_(std::make_shared<MemoryState>(id, kServers, kPort)) {
+    params.with_hb_interval(100).with_election_timeout_lower(400).with_election_timeout_upper(
+        kElectionMsMax);
     options.cluster_id = "migration";
     options.log_sink = [this](const LogLine& line) {
       const std::lock_guard<std::mutex> lock(log_mu_);
@@ -51,9 +53,6 @@ class Server {
   // Returns the error of NuRaftMigration::Create.
   absl::Status Start(Kind kind) {
     asio_ = std::make_shared<nuraft::asio_service>(asio_options, nullptr);
-    nuraft::raft_params params;
-    params.with_hb_interval(100).with_election_timeout_lower(400).with_election_timeout_upper(
-        kElectionMsMax);
     params.auto_forwarding_ = forwards;
     ptr<nuraft::rpc_client_factory> clients = asio_;
     ptr<nuraft::delayed_task_scheduler> timers = asio_;
@@ -129,6 +128,7 @@ class Server {
 
   // Start uses these options.
   bool forwards = false;
+  nuraft::raft_params params;
   Options options;
   nuraft::asio_service::options asio_options;
 

@@ -1,0 +1,133 @@
+#ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_TERM_GUARD_H_
+#define HAWSER_ADAPTERS_NURAFT_INTERNAL_TERM_GUARD_H_
+
+// Compares the result of each request with the present term and role of the server that sent it.
+
+#include <atomic>
+#include <cstdint>
+#include <libnuraft/nuraft.hxx>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "adapters/nuraft/internal/conflicts.h"
+#include "adapters/nuraft/internals.h"
+
+namespace hawser {
+
+// Lets a response or an error count only in the term and the role in which its request was sent,
+// and follows the hints of conflicts.h. NuRaft would count an old acknowledgement for the entries
+// that have its indexes now. Even as a follower, it would add a configuration to its log for a
+// joining or leaving server, and then skip its leader's entry at that index.
+// Each raft_server has one instance from listen to shutdown. Open requests keep neither alive.
+//
+// Threads: Guard and its handlers can be called on any thread. They take NuRaft's lock, as
+// NuRaft does for each append, response and error.
+class NuRaftTermGuard {
+ public:
+  explicit NuRaftTermGuard(::nuraft::ptr<::nuraft::raft_server> server)
+      : server_(std::move(server)) {}
+
+  // Returns the handler for `request`, which the server is about to send.
+  ::nuraft::rpc_handler Guard(const ::nuraft::req_msg& request, ::nuraft::rpc_handler when_done) {
+    // A forwarded request has no term, and its handler must not wait for NuRaft's lock.
+    if (request.get_src() == 0) return when_done;
+    const Sent sent = {request.get_type(), request.get_dst(), request.get_term(),
+                       request.get_last_log_idx()};
+    if (sent.type == ::nuraft::append_entries_request && sent.term > led_term_) {
+      NuRaftInternals(server_.get()).ForgetMatches();
+      led_term_ = sent.term;
+    }
+    return [weak = std::weak_ptr<::nuraft::raft_server>(server_), sent,
+            when_done = std::move(when_done)](Response& response, Error& error) {
+      const ::nuraft::ptr<::nuraft::raft_server> server = weak.lock();
+      // raft_server::shutdown can wait for this handler while it blocks the holder of the lock.
+      if (server == nullptr || NuRaftInternals::HasEnded(*server)) {
+        return EndRequest(when_done, response, error);
+      }
+      // No other thread may change the term or send an append until NuRaft has the result.
+      NuRaftInternals raft(server.get());
+      if (Counts(*server, raft, sent, /*failed=*/response == nullptr)) {
+        if (response != nullptr) FollowHint(*server, &raft, sent, response.get());
+        return when_done(response, error);
+      }
+      // NuRaft would keep the cursor of the snapshot open until the server leads again.
+      if (sent.type == ::nuraft::install_snapshot_request && !Leads(*server)) {
+        raft.DropSnapshot(sent.peer);
+      }
+      EndRequest(when_done, response, error);
+    };
+  }
+
+ private:
+  using Response = ::nuraft::ptr<::nuraft::resp_msg>;
+  using Error = ::nuraft::ptr<::nuraft::rpc_exception>;
+
+  struct Sent {
+    ::nuraft::msg_type type;
+    int32_t peer;
+    uint64_t term;
+    uint64_t last_index;
+  };
+
+  // Unlike is_leader, includes a new leader that waits for its state machine.
+  static bool Leads(const ::nuraft::raft_server& server) {
+    return server.get_leader() == server.get_id();
+  }
+
+  // Returns true if NuRaft may act on the result of `sent`.
+  static bool Counts(const ::nuraft::raft_server& server, const NuRaftInternals& raft,
+                     const Sent& sent, bool failed) {
+    if (server.get_term() != sent.term) return false;
+    if (Leads(server)) return true;
+    switch (sent.type) {
+      case ::nuraft::append_entries_request:
+      case ::nuraft::install_snapshot_request:
+      case ::nuraft::join_cluster_request:
+      case ::nuraft::sync_log_request:
+      case ::nuraft::leave_cluster_request:
+        return false;  // The leader has stepped down within its term.
+      default:
+        // Any error continues the removal of an earlier term, even the error of a new pre-vote.
+        return !failed || !raft.WasAskedToLeave(sent.peer);
+    }
+  }
+
+  // Frees the peer for its next request. NuRaft still sees the term of a response, and replaces
+  // its client after an error, but finds nothing else to act on.
+  static void EndRequest(const ::nuraft::rpc_handler& when_done, Response response, Error error) {
+    if (response != nullptr) {
+      // Each election ends the term of its own pre-votes. The slower voters must count as alive,
+      // or a winner with a larger quorum for commits would step down at its first heartbeat.
+      const bool supports =
+          response->get_type() == ::nuraft::pre_vote_response && response->get_accepted();
+      response = std::make_shared<::nuraft::resp_msg>(response->get_term(), ::nuraft::ping_response,
+                                                      response->get_src(), response->get_dst());
+      if (supports) response->accept(/*next_idx=*/0);
+    } else {
+      auto to_nobody =
+          std::make_shared<::nuraft::req_msg>(0, ::nuraft::ping_request, 0, 0, 0, 0, 0);
+      error = std::make_shared<::nuraft::rpc_exception>(error->what(), std::move(to_nobody));
+    }
+    when_done(response, error);
+  }
+
+  // Takes the hint, if any, out of the `response` to an append.
+  static void FollowHint(const ::nuraft::raft_server& server, NuRaftInternals* raft,
+                         const Sent& sent, ::nuraft::resp_msg* response) {
+    if (sent.type != ::nuraft::append_entries_request) return;
+    std::optional<NuRaftConflict> conflict = NuRaftConflict::Of(*response);
+    if (!conflict.has_value()) return;
+    response->set_ctx(nullptr);
+    if (conflict->last_index >= sent.last_index || NuRaftInternals::HasEnded(server)) return;
+    conflict->Narrow(server.get_log_store().get());
+    raft->SkipBack(response->get_src(), sent.last_index, conflict->last_index);
+  }
+
+  const ::nuraft::ptr<::nuraft::raft_server> server_;
+  std::atomic<uint64_t> led_term_{0};
+};
+
+}  // namespace hawser
+
+#endif  // HAWSER_ADAPTERS_NURAFT_INTERNAL_TERM_GUARD_H_

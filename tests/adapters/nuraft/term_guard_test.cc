@@ -1,0 +1,227 @@
+// Tests that responses and errors count only in the term and the role of their requests.
+
+#include <gtest/gtest.h>
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "hawser/adapters/nuraft/migration.h"
+#include "tests/adapters/nuraft/migrating_server.h"
+
+namespace hawser {
+namespace {
+
+constexpr int kNeverMs = 1000000;
+
+// Has no instances.
+struct Access : nuraft::raft_server {
+  using raft_server::become_leader;
+  using raft_server::config_changing_;
+  using raft_server::peers_;
+  using raft_server::request_prevote;
+  using raft_server::update_term;
+};
+
+// Server 1 has the transport of the parameter. Server 2 runs on demand, and server 3 never.
+// No timer fires, and no result reaches server 1 while a test holds its lock.
+class NuRaftTermGuardTest : public testing::TestWithParam<Kind> {
+ protected:
+  void SetUp() override {
+    for (Server* const server : {&first_, &second_}) {
+      server->params.with_election_timeout_lower(kNeverMs);
+      server->params.with_election_timeout_upper(2 * kNeverMs);
+      server->params.heart_beat_interval_ = kNeverMs / 10;
+      server->params.leadership_expiry_ = -1;
+    }
+    first_.asio_options.write_req_meta_ = [](const auto&) { return "metadata"; };
+    ASSERT_EQ(absl::OkStatus(), first_.Start(GetParam()));
+    ASSERT_TRUE(Until([&] {
+      return GetParam() != Kind::kMigrationWithoutOptions ||
+             first_.log().find("Hawser is not used") != std::string::npos;
+    }));
+  }
+
+  void StartSecond() {
+    const bool has_hawser = GetParam() == Kind::kFinished;
+    ASSERT_EQ(absl::OkStatus(), second_.Start(has_hawser ? Kind::kFinished : Kind::kAsio));
+    ASSERT_TRUE(Until([&] { return !has_hawser || first_.HawserPeers() == 1; }));
+  }
+
+  nuraft::raft_server& raft() { return *first_.raft(); }
+  nuraft::peer& peer(int id) { return *(raft().*&Access::peers_).at(id); }
+  void EndTerm() { (raft().*&Access::update_term)(raft().get_term() + 1); }
+  void Lead() {
+    const NuRaftInternals locked(&raft());
+    EndTerm();
+    (raft().*&Access::become_leader)();
+  }
+  void Remove(int id) {
+    raft().*& Access::config_changing_ = false;
+    EXPECT_TRUE(raft().remove_srv(id)->get_accepted());
+  }
+  bool BecomesFree(int id) {
+    return Until([&] {
+      const NuRaftInternals locked(&raft());
+      return !peer(id).is_busy();
+    });
+  }
+  void LeadSecond() {
+    ASSERT_NO_FATAL_FAILURE(StartSecond());
+    Lead();
+    ASSERT_TRUE(Until([&] { return second_.raft()->get_committed_log_idx() == 1; }));
+    ASSERT_TRUE(BecomesFree(2));
+  }
+
+  // Calls `steps` with the lock. Returns how many entries the result from server `id` then adds.
+  uint64_t EntriesAddedAfter(int id, const std::function<void()>& steps) {
+    uint64_t before = 0;
+    {
+      const NuRaftInternals locked(&raft());
+      steps();
+      EXPECT_TRUE(peer(id).is_busy());
+      before = raft().get_last_log_idx();
+    }
+    EXPECT_TRUE(BecomesFree(id));
+    return raft().get_last_log_idx() - before;
+  }
+  // Like EntriesAddedAfter, for steps that follow the attempt to remove server 3.
+  uint64_t EntriesAddedByError(const std::function<void()>& steps) {
+    return EntriesAddedAfter(3, [&] {
+      Lead();
+      Remove(3);
+      steps();
+    });
+  }
+
+  ptr<nuraft::rpc_client> NewClient(const std::string& endpoint) {
+    return NuRaftInternals::ContextOf(&raft()).rpc_cli_factory_->create_client(endpoint);
+  }
+  static std::string Endpoint(int id) { return "127.0.0.1:" + std::to_string(kPort + id); }
+
+  // Returns the type of the response, or that of the request which the error names.
+  static int ResultOf(const ptr<nuraft::rpc_client>& client, nuraft::msg_type type, uint64_t term,
+                      int to, int from = 1) {
+    auto request = std::make_shared<nuraft::req_msg>(term, type, from, to, 0, 0, 0);
+    const auto result = std::make_shared<std::atomic<int>>(0);
+    nuraft::rpc_handler done = [result](auto& response, auto& error) {
+      *result = response != nullptr ? response->get_type() : error->req()->get_type();
+    };
+    client->send(request, done);
+    EXPECT_TRUE(Until([&] { return *result != 0; }));
+    return *result;
+  }
+
+  Server first_{1};
+  Server second_{2};
+};
+
+TEST_P(NuRaftTermGuardTest, LeaderRemovesAServerAfterItsError) {
+  EXPECT_EQ(1u, EntriesAddedByError([] {}));
+}
+
+TEST_P(NuRaftTermGuardTest, ErrorOfAnEndedTermOnlyReplacesTheClient) {
+  EXPECT_EQ(0u, EntriesAddedByError([&] { EndTerm(); }));
+  EXPECT_TRUE(peer(3).need_to_reconnect());
+}
+
+TEST_P(NuRaftTermGuardTest, ErrorAfterAResignationAddsNoEntry) {
+  EXPECT_EQ(0u, EntriesAddedByError([&] { raft().yield_leadership(/*immediate_yield=*/true); }));
+}
+
+TEST_P(NuRaftTermGuardTest, ErrorAfterAReelectionAddsNoEntry) {
+  EXPECT_EQ(0u, EntriesAddedByError([&] { Lead(); }));
+}
+
+TEST_P(NuRaftTermGuardTest, FailedPreVoteContinuesNoRemoval) {
+  const auto steps = [&] {
+    peer(3).set_leave_flag();
+    (raft().*&Access::request_prevote)();
+  };
+  EXPECT_EQ(0u, EntriesAddedAfter(3, steps));
+  ASSERT_TRUE(BecomesFree(2));
+  EXPECT_EQ(1, peer(2).get_rpc_errs());
+}
+
+TEST_P(NuRaftTermGuardTest, LateConsentToLeaveAddsNoEntry) {
+  ASSERT_NO_FATAL_FAILURE(LeadSecond());
+  const auto steps = [&] {
+    Remove(2);
+    EndTerm();
+  };
+  EXPECT_EQ(0u, EntriesAddedAfter(2, steps));
+  EXPECT_FALSE(peer(2).need_to_reconnect());
+}
+
+TEST_P(NuRaftTermGuardTest, ConsentAfterAResignationAddsNoEntry) {
+  ASSERT_NO_FATAL_FAILURE(LeadSecond());
+  const auto steps = [&] {
+    Remove(2);
+    raft().yield_leadership(/*immediate_yield=*/true);
+  };
+  EXPECT_EQ(0u, EntriesAddedAfter(2, steps));
+}
+
+TEST_P(NuRaftTermGuardTest, LatePreVoteOnlyShowsThatItsVoterIsAlive) {
+  ASSERT_NO_FATAL_FAILURE(StartSecond());
+  peer(2).set_lost();
+  const auto steps = [&] {
+    (raft().*&Access::request_prevote)();
+    EndTerm();
+  };
+  EXPECT_EQ(0u, EntriesAddedAfter(2, steps));
+  EXPECT_EQ(1u, raft().get_term());
+  EXPECT_FALSE(peer(2).is_lost());
+}
+
+TEST_P(NuRaftTermGuardTest, LateResponseStillReportsAHigherTerm) {
+  ASSERT_NO_FATAL_FAILURE(StartSecond());
+  {
+    const NuRaftInternals locked(second_.raft().get());
+    (*second_.raft().*&Access::update_term)(7);
+  }
+  const auto steps = [&] {
+    Lead();
+    EndTerm();
+  };
+  EXPECT_EQ(0u, EntriesAddedAfter(2, steps));
+  EXPECT_EQ(7u, raft().get_term());
+}
+
+TEST_P(NuRaftTermGuardTest, RefusedRequestCountsOnlyInItsTermUnlessItIsForwarded) {
+  Lead();
+  Lead();
+  const auto client = NewClient("nowhere");
+  for (const auto type :
+       {nuraft::append_entries_request, nuraft::request_vote_request, nuraft::join_cluster_request,
+        nuraft::sync_log_request, nuraft::leave_cluster_request}) {
+    EXPECT_EQ(nuraft::ping_request, ResultOf(client, type, /*term=*/1, /*to=*/0));
+    EXPECT_EQ(type, ResultOf(client, type, /*term=*/2, /*to=*/0));
+  }
+  EXPECT_EQ(nuraft::client_request,
+            ResultOf(client, nuraft::client_request, /*term=*/0, /*to=*/0, /*from=*/0));
+}
+
+TEST_P(NuRaftTermGuardTest, LateResultEndsTheSnapshotOnlyOfAFormerLeader) {
+  Lead();
+  Lead();
+  ASSERT_TRUE(BecomesFree(3));
+  const auto keeps_snapshot = [&] {
+    ResultOf(NewClient(Endpoint(3)), nuraft::install_snapshot_request, /*term=*/1, /*to=*/3);
+    return peer(3).get_snapshot_sync_ctx() != nullptr;
+  };
+  peer(3).set_snapshot_in_sync(std::make_shared<nuraft::snapshot>(1, 1, raft().get_config()));
+  peer(3).get_snapshot_sync_ctx()->set_offset(1);
+  EXPECT_TRUE(keeps_snapshot());
+  raft().yield_leadership(/*immediate_yield=*/true);
+  EXPECT_FALSE(keeps_snapshot());
+}
+
+INSTANTIATE_TEST_SUITE_P(Transports, NuRaftTermGuardTest,
+                         testing::Values(Kind::kFinished, Kind::kMigration,
+                                         Kind::kMigrationWithoutOptions));
+
+}  // namespace
+}  // namespace hawser
