@@ -5,11 +5,13 @@
 //
 //   transport->SendSnapshot(2, group, message, hawser::ReadFile(path, executor), deadline, done);
 //
-//   std::unique_ptr<ContentWriter> OnSnapshot(NodeId, GroupId group, const MessageView&) override {
-//     return hawser::WriteFile(path, executor, [this, group](ContentWriter::Done done) {
-//       InstallSnapshot(group, path);  // On the executor.
-//       std::move(done)(absl::OkStatus());
-//     });
+//   std::unique_ptr<ContentWriter> OnSnapshot(NodeId, GroupId, const MessageView& snap) override {
+//     // `snap` ends with this call, so the callback gets copies of its fields.
+//     auto finished = [this, index = snap.index, term = snap.log_term](ContentWriter::Done done) {
+//       // This runs on the executor. The Raft's thread installs the file, and then calls `done`.
+//       inbox_.PushSnapshot(path, index, term, std::move(done));
+//     };
+//     return hawser::WriteFile(path, executor, finished);
 //   }
 
 #include <cstddef>
@@ -45,6 +47,8 @@ std::unique_ptr<ContentWriter> WriteMemory(size_t bytes_max, ContentFinished fin
 // The file must not change during the transfer: the transfer fails if its size or its time of
 // modification changes. To store new content at the same path, write another file and rename it.
 // That fails only a transfer that has not opened the file yet, because it waits for its receiver.
+// If another thread writes the snapshots, give each one a path of its own. A rename just before
+// this call would otherwise send the new file with the message of the old one.
 std::unique_ptr<ContentReader> ReadFile(std::string path, CallExecutor executor);
 
 // Returns a reader of everything from the current offset of `fd`, a file or a pipe, to its end.

@@ -163,7 +163,8 @@ struct Options {
   // that is half empty accepts a message of any size.
   uint64_t append_queue_bytes_max = 256 * 1024 * 1024;
   uint64_t bulk_queue_bytes_max = 256 * 1024 * 1024;
-  // How many bytes a peer may send on gRPC before this node has handled them, in units of 8 KiB.
+  // How many bytes a peer may send on gRPC before this node has handled them. Credit is
+  // granted in steps of 8 KiB.
   // The default is enough for 1 Gbit/s at a round-trip time of 100 ms. The sender uses less of it
   // if the data would only wait in the network or for the handler.
   uint32_t receive_window_bytes = 16 * 1024 * 1024;
@@ -221,8 +222,8 @@ struct Options {
   // replaced. An application that polls late does not count as paused for up to peer_silent_ms.
   uint32_t peer_suspect_ms = 600;
 
-  // The limit for the memory of all peers and groups together (docs/production.md). A queue that
-  // takes more than is left free refuses messages, and a peer whose leases do gets no credit.
+  // The limit for the memory of all peers and groups together (docs/production.md). A queue, or the
+  // buffer leases of one peer, may use half of the available budget.
   // At least 16 MiB; 0 means the limit of the container, or else the memory of the machine.
   uint64_t memory_bytes_max = 0;
 

@@ -16,9 +16,9 @@ namespace hawser {
 // Allocates buffers for the data of entries.
 //
 // If this node has RDMA, the first rdma_pool_bytes of the pool are registered with the NIC.
-// Messages that are sent from there with HoldFor() are not copied. The rest of the pool is ordinary
-// memory, from which gRPC links can send without copying as well. Buffers have powers of two as
-// sizes, from 4 KiB to 1 MiB, and are reused.
+// Messages that are sent from there with HoldFor() are not copied, unless the link encrypts. The
+// rest of the pool is ordinary memory, from which gRPC links can send without copying as well.
+// Buffers have powers of two as sizes, from 4 KiB to 1 MiB, and are reused.
 //
 // Each Transport owns one instance. Thread-safe. The pool must outlive its buffers.
 class PayloadPool {

@@ -61,7 +61,8 @@ class RaftHandler {
   virtual void OnUnreachable(NodeId node, const LossReport& report) = 0;
 
   // Reports that `node` has handled a MsgSnap of `group`. In etcd-raft, this is ReportSnapshot with
-  // SnapshotFinish. OnUnreachable reports snapshots that were lost.
+  // SnapshotFinish. OnUnreachable reports snapshots that were lost. Both apply only to Send,
+  // because SendSnapshot has a callback of its own.
   virtual void OnSnapshotAcknowledged(NodeId node, GroupId group) {}
 
   // Handles the start of a snapshot that `from` sends with SendSnapshot. `message` is the MsgSnap,

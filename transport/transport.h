@@ -304,7 +304,8 @@ class Transport {
   // RDMA, and has no effect otherwise. Memory that maps a file is accepted, but its payloads are
   // copied. The pages of anonymous memory, also huge ones, must stay while it is registered: after
   // munmap, mremap, or madvise with MADV_DONTNEED, MADV_FREE or MADV_REMOVE, the NIC would send
-  // their old bytes. Freeing heap memory can cause such calls.
+  // their old bytes. Freeing heap memory can cause such calls. A link that encrypts, as it does by
+  // default with TLS, gains nothing from registered memory (docs/rdma.md).
   // Errors: InvalidArgument (`memory` is empty), ResourceExhausted (there are already 64
   // registrations, or no device accepts the memory).
   absl::StatusOr<std::unique_ptr<MemoryRegistration>> RegisterMemory(absl::Span<char> memory);

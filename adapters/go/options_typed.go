@@ -160,7 +160,7 @@ func (o Options) WithBulkQueueBytesMax(value uint64) Options {
 }
 
 // WithReceiveWindowBytes sets receive_window_bytes. How many bytes a peer may send on gRPC before
-// this node has handled them, in units of 8 KiB.
+// this node has handled them.
 func (o Options) WithReceiveWindowBytes(value uint32) Options {
 	return o.with("receive_window_bytes", strconv.FormatUint(uint64(value), 10))
 }

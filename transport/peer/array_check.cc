@@ -1,7 +1,6 @@
 #include "transport/peer/array_check.h"
 
 #include <algorithm>
-#include <cstdint>
 #include <utility>
 
 namespace hawser {
@@ -25,10 +24,8 @@ void ArrayCheck::Lend(const MessageView& message,
 
   constexpr absl::string_view kText =
       "HAWSER_SELF_CHECK: this message was read after its callback; keep it in an OwnedMessage";
-  EntryView overwritten;
-  overwritten.term = overwritten.index = UINT64_MAX;
-  overwritten.data = kText;
-  std::fill(entries_.begin(), entries_.end(), overwritten);
+  // The indexes stay, because a Raft would skip an entry with a wrong one, and never show the text.
+  for (EntryView& entry : entries_) entry.data = kText;
   std::fill(responses_.begin(), responses_.end(), kText);
   snapshot_ = {kText, kText, {}};
   message_ = MessageView();

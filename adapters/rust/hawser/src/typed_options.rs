@@ -243,7 +243,7 @@ impl Options {
     }
 
     /// Sets `receive_window_bytes`. How many bytes a peer may send on gRPC before this node has
-    /// handled them, in units of 8 KiB.
+    /// handled them.
     #[must_use]
     pub fn receive_window_bytes(self, value: u32) -> Self {
         self.set("receive_window_bytes", &value.to_string())
