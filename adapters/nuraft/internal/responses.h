@@ -71,7 +71,9 @@ class NuRaftResponses {
     executor([this, request = std::move(request), when_done = std::move(when_done),
               outcome = Read(result)]() mutable {
       Report(request, when_done, std::move(outcome));
+      // The executor can keep this function after the call.
       when_done = nullptr;
+      request = nullptr;
       const std::lock_guard<std::mutex> lock(mu_);
       if (--unfinished_ == 0) finished_.notify_all();
     });
