@@ -34,11 +34,6 @@ class DiskCapacity {
     if (stat((directory + "/open-1").c_str(), &file) == 0) segment_kib_ = file.st_size / 1024;
   }
 
-  // Returns the size of a segment, or raft_uv's default if there was no room for one at the start.
-  uint64_t segment_bytes() const {
-    return static_cast<uint64_t>(segment_kib_ != 0 ? segment_kib_ : 8192) * 1024;
-  }
-
   // Must be called before each tick of `server`.
   void Observe(const raft& server) {
 #ifdef HAWSER_LIBRAFT_0_22

@@ -71,6 +71,8 @@ class RaftIo {
   void ForwardCapacity();
   void BeforeSleep();
   void SkipSleep();
+  std::string DescribeDirectory() const;
+  void LogStall();
   void OnDiskFailure(absl::string_view why);
   void Withdraw();
   void ContinueClosing();
@@ -84,6 +86,7 @@ class RaftIo {
   Disk disk_{};
   std::optional<WriteQueue> queue_;
   uint64_t refused_appends_ = 0;
+  bool logged_stall_ = false;
   RaftNetwork network_;
   DiskGuard guard_;
   uv_prepare_t prepare_{};
@@ -195,7 +198,8 @@ void RaftIo::ForwardCapacity() {
 
 void RaftIo::BeforeSleep() {
   ForwardCapacity();
-  queue_->BeforeSleep(network_.disk_capacity()->segment_bytes());
+  queue_->BeforeSleep();
+  if (takes_part()) LogStall();
   if (takes_part() && network_.HasWork()) network_.TurnBeforeSleep();
   // Turn runs callbacks of libraft, which may have called Close, or failed to write.
   if (takes_part()) network_.BeforeSleep(tick_);
@@ -235,12 +239,24 @@ int RaftIo::Start(unsigned msecs, raft_io_tick_cb tick, raft_io_recv_cb receive)
   return ForwardStatus(status);
 }
 
+std::string RaftIo::DescribeDirectory() const {
+  const std::optional<uint64_t> room = FreeBytesOf(directory_);
+  return room ? absl::StrCat(directory_, ", ", *room >> 20, " MiB free") : directory_;
+}
+
+void RaftIo::LogStall() {
+  const bool is_stalled = queue_->IsStalled();
+  if (is_stalled && !logged_stall_) {
+    network_.LogError(absl::StrCat("writes are waiting for the disk (", DescribeDirectory(),
+                                   "); check its free space and the limit of open files"));
+  }
+  logged_stall_ = is_stalled;
+}
+
 void RaftIo::OnDiskFailure(absl::string_view why) {
   if (network_.has_failed()) return;
   queue_->Stop();
-  const std::optional<uint64_t> room = FreeBytesOf(directory_);
-  network_.Fail(absl::StrCat("the disk has failed: ", why, " (", directory_,
-                             room ? absl::StrCat(", ", *room >> 20, " MiB free)") : ")"));
+  network_.Fail(absl::StrCat("the disk has failed: ", why, " (", DescribeDirectory(), ")"));
 }
 
 // Takes a server whose disk has failed out of its cluster. The application may still use the
@@ -275,6 +291,9 @@ void RaftIo::CloseDisk() {
 
 // Closes a disk that works only after all its appends have completed.
 void RaftIo::ContinueClosing() {
+  if (guard_.open_appends() > 0 && queue_->IsStalled()) {
+    OnDiskFailure("cannot write the rest of the log before closing");
+  }
   if (!network_stopped_) StopNetwork();
   network_.Close();
   network_.Turn();

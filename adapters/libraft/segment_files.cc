@@ -33,6 +33,15 @@ std::optional<uint64_t> FreeBytesOf(const std::string& directory) {
   return (disk.f_flag & ST_RDONLY) != 0 ? 0 : uint64_t{disk.f_bavail} * disk.f_frsize;
 }
 
+bool HasOpenSegment(const std::string& directory) {
+  std::error_code error;
+  for (std::filesystem::directory_iterator file(directory, error), end; !error && file != end;
+       file.increment(error)) {
+    if (absl::StartsWith(file->path().filename().native(), "open-")) return true;
+  }
+  return false;
+}
+
 absl::Status ConfirmTruncation(const std::string& directory, uint64_t index) {
   std::string kept;
   std::vector<std::filesystem::path> open_segments;

@@ -14,6 +14,9 @@ namespace hawser::libraft {
 // Returns how many more bytes `directory` can take, or nothing if that is unknown.
 std::optional<uint64_t> FreeBytesOf(const std::string& directory);
 
+// True if `directory` can be listed, and has the file of an open segment.
+bool HasOpenSegment(const std::string& directory);
+
 // Returns an error unless raft_uv has removed the entries from `index` on. Must be called when the
 // first append after the truncation has ended, and before that append is confirmed.
 //

@@ -158,29 +158,43 @@ void WriteQueue::Fail(int status) {
   on_failure_(absl::StrCat("cannot write the log: ", DiskErrorOf(*disk_, status)));
 }
 
-void WriteQueue::BeforeSleep(uint64_t segment_bytes) {
+void WriteQueue::BeforeSleep() {
   if (stopped_) return;
   // raft_uv 0.22 leaves only a message after a failed write, and crashes when it tries again.
   if (!joined_.empty() && NamesFailedWrite(disk_->errmsg)) return Fail(RAFT_IOERR);
   if (std::exchange(snapshot_ended_, false)) snapshot_ = {};
   Continue();
-  CheckRoom(segment_bytes);
+  CheckLeftoverSegment();
 }
 
 // If raft_uv 0.22 cannot create a segment or a snapshot, it silently tries again every 5 s.
-void WriteQueue::CheckRoom(uint64_t segment_bytes) {
+bool WriteQueue::IsStalled() const {
 #ifdef HAWSER_LIBRAFT_0_22
   constexpr raft_time kOneRetryMs = 6000;
-  constexpr raft_time kManyRetriesMs = 60000;
   const bool awaits_segment = !joined_.empty() && disk_->capacity == 0;
-  if (stopped_ || !(awaits_segment || installs_snapshot()) || waited_ms() < kOneRetryMs) return;
-  // A snapshot that is being written has taken its room already, so its size proves nothing.
-  if (FreeBytesOf(directory_).value_or(segment_bytes) < segment_bytes) {
-    on_failure_("cannot write the log: no space left on device");
-  } else if (awaits_segment && waited_ms() >= kManyRetriesMs) {
-    on_failure_("cannot write the log: no segment could be created for a minute");
-  }
+  return (awaits_segment || installs_snapshot()) && waited_ms() >= kOneRetryMs;
+#else
+  return false;
 #endif
+}
+
+// If raft_uv 0.22 creates a segment but cannot sync the directory, as with one free descriptor, the
+// file stays, and makes all retries fail. Only a restart helps. On a full disk, a stalled log has
+// an open segment only for the moment of a retry.
+void WriteQueue::CheckLeftoverSegment() {
+  constexpr raft_time kIntervalMs = 1000;
+  constexpr int kSightingsMax = 60;
+  if (joined_.empty() || !IsStalled()) {
+    leftover_sightings_ = 0;
+    return;
+  }
+  const raft_time now = disk_->time(disk_);
+  if (now - listed_ms_ < kIntervalMs) return;
+  listed_ms_ = now;
+  leftover_sightings_ = HasOpenSegment(directory_) ? leftover_sightings_ + 1 : 0;
+  if (leftover_sightings_ == kSightingsMax) {
+    on_failure_("cannot write the log: a segment has been unusable for a minute");
+  }
 }
 
 bool WriteQueue::MayClose() const {

@@ -4,7 +4,6 @@
 // Keeps the files of raft_uv valid when a write fails.
 
 #include <cstddef>
-#include <cstdint>
 #include <deque>
 #include <functional>
 #include <string>
@@ -39,7 +38,10 @@ class WriteQueue {
                    raft_io_snapshot_put_cb callback);
 
   // Looks for failures that have no callback, and starts the writes that wait for a snapshot.
-  void BeforeSleep(uint64_t segment_bytes);
+  void BeforeSleep();
+  // True if the log has waited for a new segment, or for the leader's snapshot to be stored, for
+  // longer than one retry of raft_uv. No write is lost, but the wait may never end.
+  bool IsStalled() const;
   // Starts no further write.
   void Stop() { stopped_ = true; }
   // Returns false while raft_uv may truncate, because version 0.15 then frees memory twice.
@@ -66,7 +68,7 @@ class WriteQueue {
   void StartTruncation();
   void StartSnapshot();
   void Fail(int status);
-  void CheckRoom(uint64_t segment_bytes);
+  void CheckLeftoverSegment();
   bool installs_snapshot() const { return snapshot_.put != nullptr && snapshot_.trailing == 0; }
   raft_time waited_ms() const { return disk_->time(disk_) - started_ms_; }
 
@@ -78,6 +80,8 @@ class WriteQueue {
   raft_index next_index_ = 0;  // Follows the last entry of `waiting_`; 0 if it is not known.
   bool stopped_ = false;
   raft_time started_ms_ = 0;  // Of the last append or snapshot.
+  raft_time listed_ms_ = 0;
+  int leftover_sightings_ = 0;  // Consecutive listings of a stalled log with an open segment.
 
   raft_io_append append_{};
   std::vector<raft_io_append*> joined_;  // The requests behind `append_`; empty if it has ended.

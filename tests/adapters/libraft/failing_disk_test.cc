@@ -4,7 +4,9 @@
 
 #include <csignal>
 #include <filesystem>
+#include <fstream>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -299,7 +301,65 @@ TEST_F(FailingDiskTest, TruncationDuringASnapshotIsNoFailure) {
   node->Stop();
 }
 
-#ifndef HAWSER_LIBRAFT_0_22  // That version tries both again, and reports nothing.
+#ifdef HAWSER_LIBRAFT_0_22  // This version tries again to create a segment or a snapshot.
+class StalledDiskTest : public FailingDiskTest {
+ protected:
+  // Returns a server whose last command needs a segment that cannot be created.
+  RaftNode* StartAndStall() {
+    RaftNode* const node = StartAlone();
+    raft_uv_set_disk_retry(DiskOf(node->io()), 100);
+    // A segment does not fit, but one command in each of the two prepared segments does.
+    limit_.emplace(3072 * kDiskKib);
+    Commit(node, 2, 2560 * kDiskKib);
+    Propose(node, waiting_command_);
+    EXPECT_TRUE(loop_.RunUntil([&] { return node->io()->capacity == 0; }));
+    return node;
+  }
+
+  static void SpeedUpClock(RaftNode* node) {
+    static decltype(raft_io::time) usual;
+    usual = DiskOf(node->io())->time;
+    DiskOf(node->io())->time = [](raft_io* disk) { return 20 * usual(disk); };
+  }
+
+  const std::string waiting_command_ = std::string(2560 * kDiskKib, 'w');
+  std::optional<FileLimit> limit_;
+};
+
+TEST_F(StalledDiskTest, ServerGoesOnWhenThereIsRoomAgain) {
+  RaftNode* const node = StartAndStall();
+  SpeedUpClock(node);
+  const raft_time end_ms = node->io()->time(node->io()) + 90'000;
+  ASSERT_TRUE(loop_.RunUntil([&] { return node->io()->time(node->io()) >= end_ms; }));
+  EXPECT_TRUE(AwaitLog("writes are waiting for the disk"));
+  ASSERT_STREQ(hawser_raft_io_failure(node->io()), nullptr);
+  EXPECT_TRUE(results_.empty());
+  limit_.reset();
+  ASSERT_TRUE(loop_.RunUntil([&] { return results_ == std::vector<int>{0}; }));
+  commands_.push_back(waiting_command_);
+  ExpectRecovery(node);
+}
+
+TEST_F(StalledDiskTest, ServerLeavesIfALeftoverSegmentBlocksAllRetries) {
+  RaftNode* const node = StartAlone();
+  ASSERT_TRUE(std::ofstream(node->directory() + "/open-3").good());
+  Commit(node, 2, 2560 * kDiskKib);
+  Propose(node, waiting_command_);
+  SpeedUpClock(node);
+  ExpectWithdrawn(node, "cannot write the log: a segment has been unusable");
+  ExpectRecovery(node);
+}
+
+TEST_F(StalledDiskTest, ServerClosesWhileAWriteWaits) {
+  RaftNode* const node = StartAndStall();
+  node->Stop();
+  EXPECT_TRUE(AwaitLog("cannot write the rest of the log"));
+  EXPECT_EQ(results_, std::vector<int>{RAFT_LEADERSHIPLOST});
+  limit_.reset();
+  ExpectRecovery(node);
+  EXPECT_EQ(node->applied().size(), 3u);
+}
+#else
 TEST_F(FailingDiskTest, ServerWithoutRoomForASegmentCloses) {
   RaftNode* const node = StartAlone();
   {
