@@ -7,7 +7,7 @@
 //! |---|---|
 //! | 0.10 | the default |
 //! | 0.9 | `v0_9`, without the default |
-//! | 0.10.0-alpha.37 | `alpha` |
+//! | 0.10.0-alpha.37 | `alpha`, which is deprecated |
 
 // With the feature `alpha`, some results need no conversion.
 #![cfg_attr(feature = "alpha", allow(clippy::needless_question_mark, clippy::useless_conversion))]

@@ -23,7 +23,10 @@ impl<D: AnySnapshot> Network<D> {
     ///
     /// Unlike [`Network::start_raft`], this function sets nothing in the `Config`, and lets a restarted voter vote
     /// at once. If you use `ReadPolicy::LeaseRead`, wait for one lease before you create the Raft, and do not call
-    /// `trigger().elect`. With the feature `alpha`, also turn off `enable_leader_restore`.
+    /// `trigger().elect`.
+    ///
+    /// With the feature `alpha`, set `enable_leader_restore` to `Some(false)`. Otherwise, the servers can store
+    /// different data after a power loss, and this function logs a warning.
     ///
     /// # Errors
     ///

@@ -12,4 +12,5 @@ mod start;
 mod voter;
 
 // Last, so that `cargo doc` shows these functions last.
+mod compat_restore;
 mod deprecated;

@@ -18,7 +18,7 @@ use openraft::async_runtime::watch::WatchReceiver;
 use openraft::raft::{AppendEntriesRequest as Append, SnapshotResponse, TransferLeaderRequest, VoteRequest};
 use openraft::{storage::RaftStateMachine, Raft, RaftTypeConfig, Snapshot};
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 pub(super) struct RaftReplica<C: RaftTypeConfig, M: RaftStateMachine<C>> {
@@ -32,6 +32,10 @@ pub(super) struct RaftReplica<C: RaftTypeConfig, M: RaftStateMachine<C>> {
 impl<C: RaftTypeConfig, M: RaftStateMachine<C>> RaftReplica<C, M> {
     pub(super) fn new(raft: Raft<C, M>, promise: Promise) -> Self {
         RaftReplica { raft: Arc::new(raft), promise: Arc::new(promise), voter: None }
+    }
+
+    pub(super) fn weak_raft(&self) -> Weak<Raft<C, M>> {
+        Arc::downgrade(&self.raft)
     }
 
     /// Lets the Raft take part in fast elections.

@@ -1,5 +1,6 @@
 //! Creates a Raft of openraft 0.10, and its clients.
 
+use super::compat_restore;
 use super::replica::RaftReplica;
 use super::settings::{self, lease_of};
 use crate::endpoint::Endpoint;
@@ -9,6 +10,7 @@ use crate::version::AnySnapshot;
 use crate::{Address, Client, Network, ServeError};
 use openraft::storage::{RaftLogReader, RaftLogStorage, RaftStateMachine};
 use openraft::{AnyError, Config, Raft, RaftNetworkFactory, RaftTypeConfig};
+use std::sync::Weak;
 
 impl<D: AnySnapshot> Network<D> {
     /// Creates the Raft of this group, with the id of the node, and passes the requests of other nodes to it.
@@ -18,8 +20,9 @@ impl<D: AnySnapshot> Network<D> {
     /// `trigger().elect` wins no election within a lease. If your type of node has no address, call
     /// [`hawser::Node::set_peer`] for all members.
     ///
-    /// With the feature `alpha`, lease reads need `enable_leader_restore` to be off. This function turns it off if
-    /// `config` leaves it open and has an election timer.
+    /// With the feature `alpha`, this function always turns `enable_leader_restore` off, because a restored leader can
+    /// make the servers store different data. If `config` has the restore but no election timer, a restarted leader
+    /// campaigns instead. If that leader has lost entries, call `trigger().elect` on another voter.
     ///
     /// With the option `fast_election`, the Raft takes part in fast elections:
     ///
@@ -46,39 +49,42 @@ impl<D: AnySnapshot> Network<D> {
         if self.elects_fast() {
             settings::complete(self.node(), &mut config)?;
         }
-        // A leader of the alpha would resume its term and its lease, although its offer of the leadership from
-        // `shutdown` can still arrive. Without an election timer, though, nothing else may give the group a leader.
-        if cfg!(feature = "alpha") && config.enable_tick && config.enable_elect {
-            config.enable_leader_restore.get_or_insert(false);
-        }
+        let needs_campaign = cfg!(feature = "alpha") && compat_restore::turn_off(&mut config);
         if self.is_served() {
             return Err(ServeError::GroupInUse(self.group));
         }
         let stored = log.get_log_reader().await.read_vote().await;
         let stored = stored.map_err(|error| ServeError::Raft(AnyError::new(&error)))?;
+        let has_led = stored.as_ref().is_some_and(|vote| compat_restore::has_elected::<C>(vote, self.id));
         let promise = Promise::new::<C>(self.id, stored, lease_of(&config));
         let raft = Raft::build(self.id, config.into(), self.clone(), log, state_machine).await;
         let raft = raft.map_err(|error| ServeError::Raft(AnyError::new(&error)))?;
-        if !self.add_raft(raft.clone(), Address::address, promise, self.elects_fast()) {
-            return Err(ServeError::GroupInUse(self.group));
-        }
+        let served = self.add_raft(raft.clone(), Address::address, promise, self.elects_fast());
+        let served = served.ok_or(ServeError::GroupInUse(self.group))?;
         raft.run();
+        if needs_campaign && has_led {
+            tokio::spawn(compat_restore::campaign(served, self.id));
+        }
         Ok(raft)
     }
 
-    /// Serves `raft`. Returns false if the group has another Raft.
+    /// Serves `raft`. Returns the network's handle of it, or None if the group has another Raft.
     pub(super) fn add_raft<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData = D>>(
         &self,
         raft: Raft<C, M>,
         address_of: AddressOf<C>,
         promise: Promise,
         elects_fast: bool,
-    ) -> bool {
+    ) -> Option<Weak<Raft<C, M>>> {
+        if cfg!(feature = "alpha") {
+            compat_restore::log_warnings(self.group, raft.config());
+        }
         let mut replica = RaftReplica::new(raft, promise);
         if elects_fast {
             replica.add_voter(self.group, self.node().sender());
         }
-        self.add_server(replica, |replica, members| replica.watch(members, address_of))
+        let served = replica.weak_raft();
+        self.add_server(replica, |replica, members| replica.watch(members, address_of)).then_some(served)
     }
 }
 

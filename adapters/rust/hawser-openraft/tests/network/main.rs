@@ -13,5 +13,7 @@ mod process;
 mod programs;
 mod proxy;
 mod random_groups;
+#[cfg(feature = "alpha")]
+mod restores;
 mod stalls;
 mod types;
