@@ -23,6 +23,7 @@ type Data = Cursor<Vec<u8>>;
 pub struct ClientRequest {
     pub client: String,
     pub serial: u64,
+    /// For binary data, use `bytes::Bytes`: serde writes a `Vec<u8>` as an array of numbers.
     pub status: String,
 }
 

@@ -14,7 +14,15 @@ impl hawser::Handler for Echo {
 
 type Outcome<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
+/// Both sides set `TCP_NODELAY`, because the node cannot set it below a layer such as HTTP.
+async fn dial(address: String) -> std::io::Result<TcpStream> {
+    let stream = TcpStream::connect(address).await?;
+    stream.set_nodelay(true)?;
+    Ok(stream)
+}
+
 async fn handle(node: hawser::Node, mut stream: TcpStream) -> Outcome<()> {
+    stream.set_nodelay(true)?;
     let mut first = [0; 3];
     stream.peek(&mut first).await?;
     match &first {
@@ -27,7 +35,7 @@ async fn handle(node: hawser::Node, mut stream: TcpStream) -> Outcome<()> {
 /// Returns a node, and the address of its program.
 async fn start(id: u64) -> Outcome<(hawser::Node, String)> {
     let options = hawser::Options::new(id, "orders").endpoints(["echo"]);
-    let options = options.listen_address("none").dialer(TcpStream::connect);
+    let options = options.listen_address("none").dialer(dial);
     let node = hawser::Node::new(&options, Echo)?;
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let (address, accepting) = (format!("app://{}", listener.local_addr()?), node.clone());
