@@ -60,6 +60,7 @@ class NuRaftServers {
            NuRaftTimers* timers) {
     Member added;
     if (server != nullptr) {
+      timers->SetServer(server);
       added.server = server;
       added.voter = std::make_shared<NuRaftVoter>(&options_, transport_, group, server, timers);
       added.forwards = std::make_shared<NuRaftForwards>(&options_, transport_, server, own_timers_);

@@ -10,6 +10,7 @@
 #include <functional>
 #include <libnuraft/nuraft.hxx>
 #include <list>
+#include <memory>
 #include <mutex>
 #include <system_error>
 #include <thread>
@@ -19,6 +20,7 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/functional/function_ref.h"
 #include "absl/strings/str_cat.h"
+#include "adapters/nuraft/internals.h"
 #include "base/log.h"
 
 namespace hawser {
@@ -61,6 +63,12 @@ class NuRaftTimers : public ::nuraft::delayed_task_scheduler {
       found->due = due;
     }
     if (due < wake_) changed_.notify_one();
+  }
+
+  // Names the server whose heartbeats these timers run.
+  void SetServer(std::weak_ptr<::nuraft::raft_server> server) {
+    const std::lock_guard<std::mutex> lock(mu_);
+    server_ = std::move(server);
   }
 
  protected:
@@ -129,8 +137,9 @@ class NuRaftTimers : public ::nuraft::delayed_task_scheduler {
       if (wake_ <= Clock::now()) {
         ::nuraft::ptr<::nuraft::delayed_task> task = std::move(next->task);
         entries_.erase(next);
+        const auto server = server_;
         lock.unlock();
-        Execute([&task] { task->execute(); });
+        Execute([&] { RunTask(task.get(), server); });
         task.reset();
         lock.lock();
       } else if (stopped_ || !work_.empty()) {
@@ -142,6 +151,16 @@ class NuRaftTimers : public ::nuraft::delayed_task_scheduler {
       }
     }
     ended_ = true;
+  }
+
+  // A heartbeat must notice if it is cancelled while it waits for NuRaft's lock. Otherwise, it can
+  // add a configuration to the log of a server that no longer leads.
+  static void RunTask(::nuraft::delayed_task* task,
+                      const std::weak_ptr<::nuraft::raft_server>& weak) {
+    const auto server = task->get_type() == ::nuraft::heartbeat_timer ? weak.lock() : nullptr;
+    if (server == nullptr) return task->execute();
+    const NuRaftInternals locked(server.get());
+    task->execute();
   }
 
   void RunWork(std::unique_lock<std::mutex>* lock) {
@@ -164,6 +183,7 @@ class NuRaftTimers : public ::nuraft::delayed_task_scheduler {
 
   std::mutex mu_;  // Guards the members below, except thread_ after stopped_ is set.
   std::condition_variable changed_;
+  std::weak_ptr<::nuraft::raft_server> server_;
   std::vector<Entry> entries_;
   Clock::time_point wake_ = Clock::time_point::max();  // When the thread wakes up by itself.
   std::list<NuRaftWork> work_;

@@ -3,10 +3,12 @@
 #include <gtest/gtest.h>
 
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
+#include <thread>
 
 #include "hawser/adapters/nuraft/migration.h"
 #include "tests/adapters/nuraft/migrating_server.h"
@@ -222,6 +224,31 @@ TEST_P(NuRaftTermGuardTest, LateResultEndsTheSnapshotOnlyOfAFormerLeader) {
 INSTANTIATE_TEST_SUITE_P(Transports, NuRaftTermGuardTest,
                          testing::Values(Kind::kFinished, Kind::kMigration,
                                          Kind::kMigrationWithoutOptions));
+
+// The stock timers of a migration have no such guard.
+using NuRaftHeartbeatTest = NuRaftTermGuardTest;
+
+TEST_P(NuRaftHeartbeatTest, HeartbeatThatWaitsForTheLockCanBeCancelled) {
+  const auto timers = NuRaftInternals::ContextOf(&raft()).scheduler_;
+  std::atomic<int> last_run{0};
+  const auto schedule = [&](int number) {
+    std::function<void()> run = [&, number] { EXPECT_EQ(0, last_run.exchange(number)); };
+    ptr<nuraft::delayed_task> task =
+        std::make_shared<nuraft::timer_task<void>>(run, nuraft::heartbeat_timer);
+    timers->schedule(task, /*milliseconds=*/0);
+    return task;
+  };
+  {
+    const NuRaftInternals locked(&raft());
+    ptr<nuraft::delayed_task> task = schedule(1);
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));  // A slow save_state.
+    timers->cancel(task);
+  }
+  schedule(2);
+  EXPECT_TRUE(Until([&] { return last_run == 2; }));
+}
+
+INSTANTIATE_TEST_SUITE_P(Transports, NuRaftHeartbeatTest, testing::Values(Kind::kFinished));
 
 }  // namespace
 }  // namespace hawser
