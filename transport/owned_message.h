@@ -5,7 +5,9 @@
 
 #include <memory>
 #include <utility>
+#include <vector>
 
+#include "absl/strings/string_view.h"
 #include "codec/message_view.h"
 #include "transport/ownership.h"
 
@@ -26,12 +28,24 @@ class OwnedMessage {
  public:
   OwnedMessage() = default;
   // `lease` must be the one that has come with `message`, in RaftHandler::OnMessage,
-  // RaftHandler::OnCallAppend or a CallResult. Allocates once if the message has arrays.
-  OwnedMessage(const MessageView& message, Lease lease);
+  // RaftHandler::OnCallAppend or a CallResult.
+  OwnedMessage(const MessageView& message, Lease lease)
+      : view_(message),
+        entries_(message.entries.begin(), message.entries.end()),
+        responses_(message.responses.begin(), message.responses.end()),
+        lease_(std::move(lease)) {
+    if (message.snapshot != nullptr) snapshot_ = std::make_unique<SnapshotView>(*message.snapshot);
+    view_.entries = entries_;
+    view_.responses = responses_;
+    view_.snapshot = snapshot_.get();
+  }
   OwnedMessage(OwnedMessage&& other) noexcept { *this = std::move(other); }
   OwnedMessage& operator=(OwnedMessage&& other) noexcept {
+    if (this == &other) return *this;
     view_ = std::exchange(other.view_, MessageView());
-    arrays_ = std::move(other.arrays_);
+    entries_ = std::move(other.entries_);
+    responses_ = std::move(other.responses_);
+    snapshot_ = std::move(other.snapshot_);
     lease_ = std::move(other.lease_);
     return *this;
   }
@@ -41,7 +55,9 @@ class OwnedMessage {
 
  private:
   MessageView view_;
-  std::unique_ptr<char[]> arrays_;
+  std::vector<EntryView> entries_;
+  std::vector<absl::string_view> responses_;
+  std::unique_ptr<SnapshotView> snapshot_;
   Lease lease_;
 };
 

@@ -56,10 +56,13 @@ CLOCK_READERS = {
 THREAD_STARTERS = {
     "adapters/nuraft/internal/loop.h": "polls the transport, also while NuRaft waits for a disk",
     "adapters/nuraft/internal/timers.h": "runs the timers of NuRaft",
+    "admin/server/admin_port.cc": "accepts the callers of the admin server",
+    "admin/server/admin_port.h": "accepts the callers of the admin server",
     "admin/server/status_poller.h": "reads the transport's status without blocking the callers",
     "base/detached_thread.cc": "sources of snapshots, which can block for any time",
     "base/one_thread.h": "work that may block, for applications and adapters",
     "base/stderr_writer.cc": "writes log lines, which can block",
+    "examples/replicated_log.cc": "an application, which reads its input beside its ticks",
     "transport/node/loop.h": "the loop thread",
     "transport/node/loop.cc": "the loop thread",
     "transport/link/security/certificate_files.cc": "reads files, which can block the event loop",

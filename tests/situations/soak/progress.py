@@ -8,8 +8,8 @@ from typing import Hashable, Iterable, NamedTuple, Sequence
 from waiting import Stalled
 
 OUTAGE_S = 10
-# After an outage on a long path, plain TCP needs up to 12 s for a snapshot of 8 MiB. Writes wait for
-# it if the majority needs its receiver. OUTAGE_S has room for a third of that time.
+# After an outage on a long path, plain TCP needs up to 12 s for a snapshot of 8 MiB. Writes wait
+# for it if the majority needs its receiver. OUTAGE_S has room for a third of that time.
 SLOW_SNAPSHOT_S = 8
 LAG_S = 10
 # etcd, hashicorp/raft and NuRaft look for the end of a follower's valid log entry by entry, and
