@@ -34,6 +34,8 @@ class DiskCapacity {
     if (stat((directory + "/open-1").c_str(), &file) == 0) segment_kib_ = file.st_size / 1024;
   }
 
+  int64_t segment_kib() const { return segment_kib_; }
+
   // Must be called before each tick of `server`.
   void Observe(const raft& server) {
 #ifdef HAWSER_LIBRAFT_0_22

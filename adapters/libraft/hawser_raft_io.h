@@ -37,8 +37,8 @@
  * which it has first reached it. This needs segments of at least half the threshold, and at most
  * 21 MiB.
  *
- * A server that cannot store its log, its term, its vote or its leader's snapshot logs the reason
- * and closes its streams. Its open requests end with RAFT_LEADERSHIPLOST, and can still be
+ * If a write of its log, its term, its vote or its leader's snapshot fails, a server logs the
+ * reason and closes its streams. Its open requests end with RAFT_LEADERSHIPLOST, and can still be
  * committed by the next leader. See hawser_raft_io_failure. With libraft 0.22, a server that cannot
  * create a segment or a snapshot stays in its cluster, and its writes wait. raft_close gives up
  * such a write when it has waited for 6 s.

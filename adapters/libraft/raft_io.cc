@@ -235,6 +235,7 @@ int RaftIo::Start(unsigned msecs, raft_io_tick_cb tick, raft_io_recv_cb receive)
   // raft_uv has no connection and never calls the receive callback.
   const int status = disk_.io.start(disk(), msecs, on_tick, [](raft_io*, raft_message*) {});
   network_.disk_capacity()->ReadSegmentSize(directory_);
+  queue_->set_segment_kib(network_.disk_capacity()->segment_kib());
   ForwardCapacity();
   return ForwardStatus(status);
 }
@@ -247,8 +248,9 @@ std::string RaftIo::DescribeDirectory() const {
 void RaftIo::LogStall() {
   const bool is_stalled = queue_->IsStalled();
   if (is_stalled && !logged_stall_) {
-    network_.LogError(absl::StrCat("writes are waiting for the disk (", DescribeDirectory(),
-                                   "); check its free space and the limit of open files"));
+    network_.LogError(
+        absl::StrCat("writes are waiting for the disk (", DescribeDirectory(),
+                     "); check its free space, its speed, and the limit of open files"));
   }
   logged_stall_ = is_stalled;
 }

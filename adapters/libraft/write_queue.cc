@@ -1,5 +1,8 @@
 #include "adapters/libraft/write_queue.h"
 
+#include <sys/eventfd.h>
+#include <unistd.h>
+
 #include <utility>
 
 #include "absl/status/status.h"
@@ -34,6 +37,15 @@ size_t BytesOfEntries(const raft_entry* entries, unsigned n) {
 bool NamesFailedWrite(absl::string_view message) {
   return absl::StartsWith(message, "write failed") || absl::StartsWith(message, "short write") ||
          absl::StartsWith(message, "io_submit");
+}
+
+// True if the process can open `count` further descriptors now.
+[[maybe_unused]] bool HasFreeDescriptors(int count) {
+  const int probe = eventfd(0, EFD_CLOEXEC);
+  if (probe < 0) return false;
+  const bool has_others = count == 1 || HasFreeDescriptors(count - 1);
+  close(probe);
+  return has_others;
 }
 
 }  // namespace
@@ -86,11 +98,30 @@ void WriteQueue::PutSnapshot(unsigned trailing, raft_io_snapshot_put* request,
 
 void WriteQueue::Continue() {
   while (!stopped_ && !waiting_.empty() && joined_.empty() && !installs_snapshot()) {
+    const bool has_waited = std::exchange(lacks_descriptors_, LacksDescriptors());
+    if (lacks_descriptors_ && !has_waited) started_ms_ = disk_->time(disk_);
+    if (lacks_descriptors_) return;
     if (waiting_.front().append != nullptr) return StartAppends();
     const bool is_snapshot = waiting_.front().put != nullptr;
     if (snapshot_.put != nullptr && (is_snapshot || !MayTruncateDuringSnapshot())) return;
     is_snapshot ? StartSnapshot() : StartTruncation();
   }
+}
+
+// True if the next write may end a segment, and raft_uv lacks the descriptors for that. It would
+// silently leave the segment open, and load its entries at wrong indexes after a restart.
+bool WriteQueue::LacksDescriptors() const {
+#ifdef HAWSER_LIBRAFT_0_22
+  constexpr int kDescriptorsMin = 4;  // The old file, a writer, a new file, and the directory.
+  const size_t room = segment_kib_ == 0 ? 0 : disk_->capacity % segment_kib_ * 1024;
+  // The capacity may not reflect the last append yet.
+  size_t bytes = last_append_bytes_;
+  for (const Write& write : waiting_) {
+    bytes += BytesOfEntries(write.entries, write.n);
+    if (write.append == nullptr || bytes >= room) return !HasFreeDescriptors(kDescriptorsMin);
+  }
+#endif
+  return false;
 }
 
 // raft_uv can lose a truncation while it stores a snapshot. Version 0.22 does so only if it has got
@@ -109,6 +140,7 @@ void WriteQueue::StartAppends() {
     if (bytes > kJoinedBytesMax && !joined_.empty()) break;
     entries_.insert(entries_.end(), write.entries, write.entries + write.n);
     joined_.push_back(write.append);
+    last_append_bytes_ = bytes;
   }
   started_ms_ = disk_->time(disk_);
   const auto done = [](raft_io_append* append, int status) {
@@ -172,7 +204,8 @@ bool WriteQueue::IsStalled() const {
 #ifdef HAWSER_LIBRAFT_0_22
   constexpr raft_time kOneRetryMs = 6000;
   const bool awaits_segment = !joined_.empty() && disk_->capacity == 0;
-  return (awaits_segment || installs_snapshot()) && waited_ms() >= kOneRetryMs;
+  const bool waits = awaits_segment || lacks_descriptors_ || installs_snapshot();
+  return waits && waited_ms() >= kOneRetryMs;
 #else
   return false;
 #endif

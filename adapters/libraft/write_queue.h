@@ -42,6 +42,7 @@ class WriteQueue {
   // True if the log has waited for a new segment, or for the leader's snapshot to be stored, for
   // longer than one retry of raft_uv. No write is lost, but the wait may never end.
   bool IsStalled() const;
+  void set_segment_kib(size_t kib) { segment_kib_ = kib; }
   // Starts no further write.
   void Stop() { stopped_ = true; }
   // Returns false while raft_uv may truncate, because version 0.15 then frees memory twice.
@@ -62,6 +63,7 @@ class WriteQueue {
   };
 
   void Continue();
+  bool LacksDescriptors() const;
   bool MayTruncateDuringSnapshot() const;
   void StartAppends();
   void OnAppended(int status);
@@ -79,6 +81,9 @@ class WriteQueue {
   std::deque<Write> waiting_;
   raft_index next_index_ = 0;  // Follows the last entry of `waiting_`; 0 if it is not known.
   bool stopped_ = false;
+  bool lacks_descriptors_ = false;
+  size_t segment_kib_ = 0;  // 0 if it is not known.
+  size_t last_append_bytes_ = 0;
   raft_time started_ms_ = 0;  // Of the last append or snapshot.
   raft_time listed_ms_ = 0;
   int leftover_sightings_ = 0;  // Consecutive listings of a stalled log with an open segment.

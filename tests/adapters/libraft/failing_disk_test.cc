@@ -340,6 +340,24 @@ TEST_F(StalledDiskTest, ServerGoesOnWhenThereIsRoomAgain) {
   ExpectRecovery(node);
 }
 
+TEST_F(StalledDiskTest, ServerWaitsForDescriptorsBeforeItEndsASegment) {
+  RaftNode* const node = StartAlone();
+  Commit(node, 1, 2560 * kDiskKib);
+  AwaitSecondSegment(node);
+  SpeedUpClock(node);
+  rlimit usual = {};
+  ASSERT_EQ(getrlimit(RLIMIT_NOFILE, &usual), 0);
+  const rlimit none = {0, usual.rlim_max};
+  ASSERT_EQ(setrlimit(RLIMIT_NOFILE, &none), 0);
+  Propose(node, waiting_command_);
+  EXPECT_TRUE(AwaitLog("writes are waiting for the disk"));
+  ASSERT_EQ(setrlimit(RLIMIT_NOFILE, &usual), 0);
+  ASSERT_STREQ(hawser_raft_io_failure(node->io()), nullptr);
+  ASSERT_TRUE(loop_.RunUntil([&] { return results_ == std::vector<int>{0}; }));
+  commands_.push_back(waiting_command_);
+  ExpectRecovery(node);
+}
+
 TEST_F(StalledDiskTest, ServerLeavesIfALeftoverSegmentBlocksAllRetries) {
   RaftNode* const node = StartAlone();
   ASSERT_TRUE(std::ofstream(node->directory() + "/open-3").good());
