@@ -15,16 +15,16 @@ pub(super) fn turn_off(config: &mut Config) -> bool {
     was_on && !(config.enable_tick && config.enable_elect)
 }
 
-/// True if `vote` has made the node `id` a leader.
-pub(super) fn has_elected<C: RaftTypeConfig>(vote: &VoteOf<C>, id: u64) -> bool {
-    vote.is_committed() && node_of::<C>(vote) == Some(id)
+/// True if the node `id` has led or campaigned with `vote`. A campaign must survive a further restart.
+pub(super) fn is_own<C: RaftTypeConfig>(vote: &VoteOf<C>, id: u64) -> bool {
+    node_of::<C>(vote) == Some(id)
 }
 
 /// Lets the former leader `id` campaign until it leads, learns of another node's term, or ends.
 pub(super) async fn campaign<C: RaftTypeConfig>(raft: Weak<Raft<C, impl RaftStateMachine<C>>>, id: u64) {
     while let Some(raft) = raft.upgrade() {
         let Ok(vote) = raft.with_raft_state(|state| state.vote_ref().clone()).await else { return };
-        let is_candidate = !vote.is_committed() && node_of::<C>(&vote) == Some(id);
+        let is_candidate = !vote.is_committed() && is_own::<C>(&vote, id);
         // The pre-vote keeps the campaign from deposing a successor.
         if !is_candidate || raft.trigger().elect(true).await.is_err() {
             return;

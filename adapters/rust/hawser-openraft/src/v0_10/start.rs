@@ -20,7 +20,7 @@ impl<D: AnySnapshot> Network<D> {
     /// `trigger().elect` wins no election within a lease. If your type of node has no address, call
     /// [`hawser::Node::set_peer`] for all members.
     ///
-    /// With the feature `alpha`, this function always turns `enable_leader_restore` off, because a restored leader can
+    /// With the feature `alpha`, this function never lets openraft restore a leader, because such a leader can
     /// make the servers store different data. If `config` has the restore but no election timer, a restarted leader
     /// campaigns instead. If that leader has lost entries, call `trigger().elect` on another voter.
     ///
@@ -55,14 +55,14 @@ impl<D: AnySnapshot> Network<D> {
         }
         let stored = log.get_log_reader().await.read_vote().await;
         let stored = stored.map_err(|error| ServeError::Raft(AnyError::new(&error)))?;
-        let has_led = stored.as_ref().is_some_and(|vote| compat_restore::has_elected::<C>(vote, self.id));
+        let has_own_vote = stored.as_ref().is_some_and(|vote| compat_restore::is_own::<C>(vote, self.id));
         let promise = Promise::new::<C>(self.id, stored, lease_of(&config));
         let raft = Raft::build(self.id, config.into(), self.clone(), log, state_machine).await;
         let raft = raft.map_err(|error| ServeError::Raft(AnyError::new(&error)))?;
         let served = self.add_raft(raft.clone(), Address::address, promise, self.elects_fast());
         let served = served.ok_or(ServeError::GroupInUse(self.group))?;
         raft.run();
-        if needs_campaign && has_led {
+        if needs_campaign && has_own_vote {
             tokio::spawn(compat_restore::campaign(served, self.id));
         }
         Ok(raft)
