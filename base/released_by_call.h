@@ -12,7 +12,7 @@ namespace hawser {
 template <typename Work>
 auto ReleasedByCall(Work work) {
   return [kept = std::optional<Work>(std::move(work))]() mutable {
-    Work running = *std::move(kept);
+    Work running = std::move(*kept);
     kept.reset();  // A move only copies constant captures.
     running();
   };

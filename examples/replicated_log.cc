@@ -57,8 +57,9 @@ class Replica : public hawser::RaftHandler {
   }
 
   void Commit(uint64_t index) {
-    for (; commit_ < index; ++commit_)
+    for (; commit_ < index; ++commit_) {
       Print(absl::StrCat("entry ", commit_ + 1, ": ", log_[commit_]));
+    }
   }
 
   static void Print(const std::string& line) { std::cout << line + "\n" << std::flush; }

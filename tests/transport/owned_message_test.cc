@@ -42,8 +42,9 @@ TEST_F(OwnedMessageTest, QueuedAppendsKeepTheirEntriesAfterTheNodeHasStopped) {
   for (size_t i = 0; i < 100; ++i) a_->Send(2, /*group=*/0, TestAppend(i, data(i)).view());
   ASSERT_TRUE(Arrive(100));
   b_->Stop();
-  for (size_t i = 0; i < 100; ++i)
+  for (size_t i = 0; i < 100; ++i) {
     EXPECT_TRUE(owned_[i].view() == TestAppend(i, data(i)).view()) << i;
+  }
 }
 
 TEST_F(OwnedMessageTest, MovedMessageKeepsItsSnapshotAndLeavesAnEmptyOne) {
