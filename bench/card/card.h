@@ -27,6 +27,12 @@ bool PlugIn();
 // Returns the path of libhawser_card.so.
 const char* LibraryPath();
 
+// Makes the card of this process as strict as hardware may be, as HAWSER_CARD_STRICT=1 does. It
+// then reads and completes sends late, overwrites the memory of receive requests, and ignores
+// SetDelay. It aborts if a key is wrong, a queue overflows, a resource is destroyed while in use,
+// or the memory of a send changes before its completion. REQUIRES: the process has no queue pair.
+void SetStrict(bool strict);
+
 // --- Switches, which apply to all processes of the directory. REQUIRES: there is a card. ---
 
 // A thread that takes a notification waits for the rest of the delay, so delays must be short.

@@ -72,7 +72,7 @@ class Channel : public rdma_event_channel {
   // Returns false and sets errno on failure.
   bool Open() {
     fd = epoll_.get();
-    return epoll_.valid() && has_events_.valid() && Watch(has_events_.get(), nullptr);
+    return epoll_.valid() && has_events_.valid() && Watch(has_events_.get(), nullptr, EPOLLIN);
   }
 
   Id* CreateId() {
@@ -93,7 +93,9 @@ class Channel : public rdma_event_channel {
 
   // Gives a socket to `id`. Returns false and keeps or sets errno on failure.
   bool Attach(Id* id, Descriptor socket, Id::State state) {
-    if (!socket.valid() || !Watch(socket.get(), id)) return false;
+    // A listener stays readable while the process has no descriptor for a connection.
+    const uint32_t events = state == Id::State::kListening ? EPOLLIN | EPOLLET : EPOLLIN;
+    if (!socket.valid() || !Watch(socket.get(), id, events)) return false;
     id->socket = std::move(socket);
     id->state = state;
     return true;
@@ -124,8 +126,8 @@ class Channel : public rdma_event_channel {
   }
 
  private:
-  bool Watch(int descriptor, Id* id) {
-    epoll_event event = {EPOLLIN, {id}};
+  bool Watch(int descriptor, Id* id, uint32_t events) {
+    epoll_event event = {events, {id}};
     return epoll_ctl(fd, EPOLL_CTL_ADD, descriptor, &event) == 0;
   }
 
@@ -153,17 +155,16 @@ class Channel : public rdma_event_channel {
   }
 
   void OnConnection(Id* listener) {
-    Descriptor socket(accept4(listener->socket.get(), nullptr, nullptr, SOCK_CLOEXEC));
-    Id* const id = CreateId();
-    id->verbs = listener->verbs;
-    id->port_num = listener->port_num;
-    id->context = listener->context;
-    id->route.addr.src_storage = listener->route.addr.src_storage;
-    id->listener = listener;
-    if (Attach(id, std::move(socket), Id::State::kAwaitingRequest)) return;
-    // The listener would stay readable.
-    DestroyId(id);
-    CloseSocket(listener);
+    while (true) {
+      Descriptor socket(accept4(listener->socket.get(), nullptr, nullptr, SOCK_CLOEXEC));
+      Id* const id = CreateId();
+      id->verbs = listener->verbs;
+      id->port_num = listener->port_num;
+      id->context = listener->context;
+      id->route.addr.src_storage = listener->route.addr.src_storage;
+      id->listener = listener;
+      if (!Attach(id, std::move(socket), Id::State::kAwaitingRequest)) return DestroyId(id);
+    }
   }
 
   // Handles a peer that has disconnected, has destroyed its id, or has died.

@@ -16,7 +16,7 @@ bool Notifier::Create(Descriptor channel) {
 
 bool Notifier::Open(Descriptor memory, Descriptor channel) {
   channel_ = std::move(channel);
-  return memory_.Map(std::move(memory));
+  return channel_.valid() && memory_.Map(std::move(memory));
 }
 
 void Notifier::Arm(bool solicited_only) {

@@ -8,6 +8,7 @@
 #include "bench/card/counts.h"
 #include "bench/card/fabric.h"
 #include "bench/card/queues.h"
+#include "bench/card/rules.h"
 
 namespace hawser::card {
 namespace {
@@ -30,12 +31,19 @@ bool IsValid(const ibv_send_wr& request, const ibv_qp_cap& limits) {
          BytesOf(request) <= (inlined ? limits.max_inline_data : Inbox::kFrameBytesMax);
 }
 
+// Returns `error`, unless the card is strict.
+int Refuse(int error) {
+  Require(false, error == ENOMEM ? "a queue overflows" : "a request is invalid");
+  return error;
+}
+
 }  // namespace
 
 QueuePair::QueuePair(const ibv_qp_init_attr& attributes)
     : ibv_qp{},
       queue_(static_cast<CompletionQueue*>(attributes.send_cq)),
       limits_(attributes.cap),
+      strict_(IsStrict()),
       receives_(attributes.cap.max_recv_wr) {
   static std::atomic<uint32_t> pairs{0};
   context = Device();
@@ -52,6 +60,9 @@ QueuePair::~QueuePair() {
 
 bool QueuePair::Open() {
   if (!inbox_.Create(limits_.max_recv_wr)) return false;
+  Require(static_cast<uint32_t>(queue_->cqe) >= limits_.max_send_wr + limits_.max_recv_wr,
+          "a flush would overrun the completion queue");
+  if (strict_ && !late_sends_.emplace(this, &queue_->pairs_mutex()).Start()) return false;
   queue_->Add(this);
   return true;
 }
@@ -68,12 +79,15 @@ bool QueuePair::Connect(std::array<Descriptor, kDescriptors> peer) {
 
 void QueuePair::Disconnect() {
   const std::lock_guard<std::mutex> lock(queue_->pairs_mutex());
+  // A real card needs far longer to change the state of a pair than to transmit its frames.
+  if (strict_) late_sends_->TransmitAll();
   Fail();
 }
 
 void QueuePair::Fail() {
   if (std::exchange(failed_, true)) return;
   inbox_.closed() = true;
+  if (strict_) late_sends_->OnFailed();
   if (received_ != receives_posted_) queue_->notifier().Notify(/*solicited=*/true, 0);
 }
 
@@ -84,20 +98,29 @@ int QueuePair::PostSends(ibv_send_wr* requests, ibv_send_wr** bad) {
   const int64_t due_ns = delay_ns == 0 ? 0 : NowNs() + delay_ns;
   for (ibv_send_wr* request = requests; request != nullptr; request = request->next) {
     *bad = request;
-    if (!peer_inbox_.is_open() || !IsValid(*request, limits_)) return EINVAL;
-    if (sends_posted_ - sends_completed_ == limits_.max_send_wr) return ENOMEM;
+    if (!peer_inbox_.is_open() || !IsValid(*request, limits_)) return Refuse(EINVAL);
+    if (sends_posted_ - sends_completed_ == limits_.max_send_wr) return Refuse(ENOMEM);
     Count(kWorkRequests);
     ++sends_posted_;
+    if (strict_) {
+      late_sends_->Post(*request, sends_posted_);
+      continue;
+    }
     const ibv_wc_status status = Transmit(*request, due_ns);
-    const bool succeeded = status == IBV_WC_SUCCESS;
     if (status == IBV_WC_RESP_TIMEOUT_ERR) continue;
-    if (succeeded && (request->send_flags & IBV_SEND_SIGNALED) == 0) continue;
     // The acknowledgement takes as long as the frame.
-    send_completions_.push_back({request->wr_id, status, due_ns + delay_ns, sends_posted_});
-    queue_->notifier().Notify(/*solicited=*/!succeeded, due_ns + delay_ns);
-    if (!succeeded) Fail();
+    Complete(*request, sends_posted_, status, due_ns + delay_ns);
   }
   return 0;
+}
+
+void QueuePair::Complete(const ibv_send_wr& request, uint64_t number, ibv_wc_status status,
+                         int64_t due_ns) {
+  const bool succeeded = status == IBV_WC_SUCCESS;
+  if (succeeded && (request.send_flags & IBV_SEND_SIGNALED) == 0) return;
+  send_completions_.push_back({request.wr_id, status, due_ns, number});
+  queue_->notifier().Notify(/*solicited=*/!succeeded, due_ns);
+  if (!succeeded) Fail();
 }
 
 ibv_wc_status QueuePair::Transmit(const ibv_send_wr& request, int64_t due_ns) {
@@ -135,11 +158,14 @@ int QueuePair::PostReceives(ibv_recv_wr* requests, ibv_recv_wr** bad) {
   const std::lock_guard<std::mutex> lock(queue_->pairs_mutex());
   for (ibv_recv_wr* request = requests; request != nullptr; request = request->next) {
     *bad = request;
-    if (request->num_sge != 1) return EINVAL;
-    if (receives_posted_ - received_ == receives_.size()) return ENOMEM;
+    if (request->num_sge != 1) return Refuse(EINVAL);
+    if (receives_posted_ - received_ == receives_.size()) return Refuse(ENOMEM);
     const ibv_sge& segment = *request->sg_list;
-    receives_[receives_posted_ % receives_.size()] = {
-        request->wr_id, reinterpret_cast<char*>(segment.addr), segment.length};
+    receives_[receives_posted_ % receives_.size()] = {request->wr_id, segment};
+    if (strict_) {
+      CheckKey(pd, segment, /*writes=*/true);
+      std::memset(reinterpret_cast<void*>(segment.addr), 0xDD, segment.length);
+    }
     inbox_.posted().store(++receives_posted_, std::memory_order_release);
     if (failed_) queue_->notifier().Notify(/*solicited=*/true, 0);
   }
@@ -148,9 +174,19 @@ int QueuePair::PostReceives(ibv_recv_wr* requests, ibv_recv_wr** bad) {
 
 int QueuePair::Poll(int count, ibv_wc* completions) {
   int found = 0;
+  // The completions of the two directions have no common order.
+  while (strict_ && found < count && RandomBelow(4) != 0 && PollReceive(&completions[found])) {
+    ++found;
+  }
   while (found < count && PollSend(&completions[found])) ++found;
   while (found < count && PollReceive(&completions[found])) ++found;
-  for (int i = 0; i < found; ++i) completions[i].qp_num = qp_num;
+  for (int i = 0; i < found; ++i) {
+    completions[i].qp_num = qp_num;
+    if (!strict_ || completions[i].status == IBV_WC_SUCCESS) continue;
+    // These fields of a failure are undefined.
+    completions[i].opcode = RandomBelow(2) == 0 ? IBV_WC_SEND : IBV_WC_RECV;
+    completions[i].byte_len = RandomBelow(1 << 30);
+  }
   return found;
 }
 
@@ -177,11 +213,13 @@ bool QueuePair::PollReceive(ibv_wc* completion) {
   completion->opcode = IBV_WC_RECV;
   if (cell == nullptr || flushes_) {
     completion->status = IBV_WC_WR_FLUSH_ERR;
-  } else if (cell->bytes > receive.bytes) {
+  } else if (cell->bytes > receive.segment.length) {
     completion->status = IBV_WC_LOC_LEN_ERR;
     Fail();
   } else {
-    std::memcpy(receive.data, inbox_.DataOf(received_, cell->bytes), cell->bytes);
+    if (strict_) CheckKey(pd, receive.segment, /*writes=*/true);
+    std::memcpy(reinterpret_cast<void*>(receive.segment.addr),
+                inbox_.DataOf(received_, cell->bytes), cell->bytes);
     completion->byte_len = cell->bytes;
   }
   flushes_ = completion->status != IBV_WC_SUCCESS;

@@ -7,13 +7,16 @@
 #include <infiniband/verbs.h>
 
 #include <array>
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <mutex>
+#include <optional>
 #include <vector>
 
 #include "bench/card/inbox.h"
+#include "bench/card/late_sends.h"
 #include "bench/card/notifier.h"
 #include "bench/card/shared_memory.h"
 
@@ -62,11 +65,13 @@ class CompletionQueue : public ibv_cq {
   void Arm(bool solicited_only);
 
   Notifier& notifier() { return notifier_; }
+  std::atomic<unsigned>& unacknowledged_events() { return unacknowledged_events_; }
   // Returns the lock of this queue and of its queue pairs.
   std::mutex& pairs_mutex() { return mutex_; }
 
  private:
   Notifier notifier_;
+  std::atomic<unsigned> unacknowledged_events_{0};
   std::mutex mutex_;
   std::vector<QueuePair*> pairs_;
   size_t next_pair_ = 0;
@@ -101,11 +106,18 @@ class QueuePair : public ibv_qp {
   // Notifies the queue of the completions that are not due yet, and therefore follow its Arm.
   void NotifyOfDelayed();
 
+  // --- For LateSends, which holds the lock ---
+
+  // Returns how the send completes, or IBV_WC_RESP_TIMEOUT_ERR if it does not complete yet.
+  ibv_wc_status Transmit(const ibv_send_wr& request, int64_t due_ns);
+  // Completes the send with this number. After an error, the pair has failed.
+  void Complete(const ibv_send_wr& request, uint64_t number, ibv_wc_status status, int64_t due_ns);
+  bool failed() const { return failed_; }
+
  private:
   struct Receive {
     uint64_t id;
-    char* data;
-    uint32_t bytes;
+    ibv_sge segment;
   };
   struct SendCompletion {
     uint64_t id;
@@ -114,14 +126,13 @@ class QueuePair : public ibv_qp {
     uint64_t sends;  // The number of sends up to this one, whose places it frees.
   };
 
-  // Returns how the send completes, or IBV_WC_RESP_TIMEOUT_ERR if it does not complete yet.
-  ibv_wc_status Transmit(const ibv_send_wr& request, int64_t due_ns);
   bool PollSend(ibv_wc* completion);
   bool PollReceive(ibv_wc* completion);
   void Fail();
 
   CompletionQueue* const queue_;
   const ibv_qp_cap limits_;
+  const bool strict_;
   bool failed_ = false;
 
   Inbox inbox_;
@@ -138,6 +149,9 @@ class QueuePair : public ibv_qp {
   uint64_t sends_completed_ = 0;
   std::deque<SendCompletion> send_completions_;
   int64_t lost_ns_ = 0;  // When the first frame was lost, or 0.
+
+  // Exists only on the strict card. Its thread uses the other members, so it is the last one.
+  std::optional<LateSends> late_sends_;
 };
 
 }  // namespace hawser::card

@@ -11,6 +11,7 @@
 
 #include "bench/card/fabric.h"
 #include "bench/card/queues.h"
+#include "bench/card/rules.h"
 
 // The header hides this function behind a macro.
 #undef ibv_reg_mr
@@ -80,22 +81,24 @@ int QueryPort(ibv_context* context, uint8_t number, ibv_port_attr* port) {
 ibv_pd* ibv_alloc_pd(ibv_context* context) { return new ibv_pd{context, 0}; }
 
 int ibv_dealloc_pd(ibv_pd* pd) {
+  Require(!HasRegions(pd), "a protection domain is destroyed before its regions");
   delete pd;
   return 0;
 }
 
-// Keys are not checked, and no memory is locked.
+// No memory is locked.
 ibv_mr* ibv_reg_mr(ibv_pd* pd, void* addr, size_t length, int access) {
-  if ((access & IBV_ACCESS_LOCAL_WRITE) != 0) {
+  const bool writable = (access & IBV_ACCESS_LOCAL_WRITE) != 0;
+  if (writable) {
     // A real registration makes the pages present, so that frames cause no page faults.
     volatile char* const bytes = static_cast<char*>(addr);
     for (size_t i = 0; i < length; i += kPageBytes) bytes[i] = +bytes[i];
   }
-  return new ibv_mr{pd->context, pd, addr, length, 0, 0, 0};
+  return AddRegion(pd, addr, length, writable);
 }
 
 int ibv_dereg_mr(ibv_mr* mr) {
-  delete mr;
+  RemoveRegion(mr->lkey);
   return 0;
 }
 
@@ -134,6 +137,8 @@ int ibv_resize_cq(ibv_cq* cq, int cqe) {
 }
 
 int ibv_destroy_cq(ibv_cq* cq) {
+  Require(!Own(cq)->InUse() && Own(cq)->unacknowledged_events() == 0,
+          "a completion queue is destroyed with queue pairs or unacknowledged events");
   if (Own(cq)->InUse()) return EBUSY;
   Own(cq->channel)->Remove(Own(cq));
   delete Own(cq);
@@ -143,12 +148,15 @@ int ibv_destroy_cq(ibv_cq* cq) {
 int ibv_get_cq_event(ibv_comp_channel* channel, ibv_cq** cq, void** cq_context) {
   CompletionQueue* const queue = Own(channel)->TakeEvent();
   if (queue == nullptr) return -1;
+  ++queue->unacknowledged_events();
   *cq = queue;
   *cq_context = queue->cq_context;
   return 0;
 }
 
-void ibv_ack_cq_events(ibv_cq* cq, unsigned int nevents) {}
+void ibv_ack_cq_events(ibv_cq* cq, unsigned int nevents) {
+  Own(cq)->unacknowledged_events() -= nevents;
+}
 
 int ibv_modify_qp(ibv_qp* qp, ibv_qp_attr* attr, int attr_mask) {
   if ((attr_mask & IBV_QP_STATE) != 0 && attr->qp_state == IBV_QPS_ERR) Own(qp)->Disconnect();

@@ -142,7 +142,8 @@ def run_living(arguments: argparse.Namespace) -> list[str]:
                                            arguments.members or (3,)):
         setup = _setup(arguments, members)
         if name == "card":
-            setup = replace(setup, program=replace(setup.program, card=Card(arguments.card)))
+            card = Card(arguments.card, strict=False)
+            setup = replace(setup, program=replace(setup.program, card=card))
         jobs[f"{name}, {members} members"] = partial(
             living_leader.check, name, setup, arguments.faults or 1000, arguments.attempts)
     return side_by_side.run(jobs, arguments.jobs or 2, arguments.seed,

@@ -50,6 +50,15 @@ class Side {
     EXPECT_EQ(ibv_destroy_cq(queue_), 0);
     EXPECT_EQ(ibv_destroy_comp_channel(channel_), 0);
     rdma_destroy_event_channel(manager_);
+    for (ibv_mr* const region : regions_) ibv_dereg_mr(region);
+    ibv_dealloc_pd(domain_);
+  }
+
+  // Returns the key of a new memory region.
+  uint32_t Register(char* memory, size_t bytes) {
+    // The parentheses avoid the macro, which can call a function that the card lacks.
+    regions_.push_back((ibv_reg_mr)(domain_, memory, bytes, IBV_ACCESS_LOCAL_WRITE));
+    return regions_.back()->lkey;
   }
 
   rdma_cm_id* NewId() {
@@ -77,7 +86,7 @@ class Side {
     for (uint32_t i = 0; i < kRequests; ++i) {
       const uint64_t number = slots_.size();
       char* const slot = slots_.emplace_back(kSlotBytes, '\0').data();
-      ibv_sge segment = {reinterpret_cast<uint64_t>(slot), kSlotBytes, 0};
+      ibv_sge segment = {reinterpret_cast<uint64_t>(slot), kSlotBytes, Register(slot, kSlotBytes)};
       ibv_recv_wr request = {number, nullptr, &segment, 1};
       ibv_recv_wr* bad;
       ASSERT_EQ(ibv_post_recv(id->qp, &request, &bad), 0);
@@ -127,20 +136,23 @@ class Side {
     attributes.send_cq = attributes.recv_cq = queue_;
     attributes.cap = {2 * kRequests, kRequests, 1, 1, 0};
     attributes.qp_type = IBV_QPT_RC;
-    return rdma_create_qp(id, nullptr, &attributes);
+    return rdma_create_qp(id, domain_, &attributes);
   }
 
   rdma_event_channel* const manager_ = rdma_create_event_channel();
   ibv_context* const device_ = rdma_get_devices(nullptr)[0];
   ibv_comp_channel* const channel_ = ibv_create_comp_channel(device_);
   ibv_cq* const queue_ = ibv_create_cq(device_, 64, nullptr, channel_, 0);
+  ibv_pd* const domain_ = ibv_alloc_pd(device_);
+  std::vector<ibv_mr*> regions_;
   std::vector<rdma_cm_id*> ids_;
   std::deque<std::string> slots_;
 };
 
-void Send(rdma_cm_id* id, const std::string& frame, unsigned flags = IBV_SEND_SOLICITED) {
+void Send(rdma_cm_id* id, const std::string& frame, unsigned flags = IBV_SEND_SOLICITED,
+          uint32_t key = 0) {
   ibv_sge segment = {reinterpret_cast<uint64_t>(frame.data()), static_cast<uint32_t>(frame.size()),
-                     0};
+                     key};
   ibv_send_wr request = {};
   request.sg_list = &segment;
   request.num_sge = 1;
@@ -349,6 +361,45 @@ TEST_F(CardTest, TimerInThePastIsNotHeld) {
   const int timer = TimerAt(1);
   EXPECT_TRUE(IsReadable(timer, kPatienceMs));
   close(timer);
+}
+
+class StrictCardTest : public CardTest {
+ protected:
+  StrictCardTest() {
+    GTEST_FLAG_SET(death_test_style, "threadsafe");
+    SetStrict(true);
+  }
+  ~StrictCardTest() override { SetStrict(false); }
+
+  // Sends `frame_`, and waits until all sends are complete.
+  void SendAndComplete(rdma_cm_id* id, uint32_t key) {
+    Send(id, frame_, IBV_SEND_SIGNALED, key);
+    const int64_t end_ns = NowNs() + int64_t{kPatienceMs} * 1'000'000;
+    std::vector<std::string> found;
+    while (found.empty() && NowNs() < end_ns) found = sender_.Poll();
+    EXPECT_THAT(found, ElementsAre("sent"));
+  }
+
+  std::string frame_ = "frame";
+  const uint32_t key_ = sender_.Register(frame_.data(), frame_.size());
+};
+
+TEST_F(StrictCardTest, MemoryMayChangeOnlyAfterItsCompletion) {
+  rdma_cm_id* const id = Connect();
+  SendAndComplete(id, key_);
+  frame_[0] = 'F';
+  Send(id, frame_, /*flags=*/0, key_);
+  EXPECT_DEATH((frame_[0] = '?', SendAndComplete(id, key_)), "has changed before its completion");
+  SendAndComplete(id, key_);
+  EXPECT_THAT(receiver_.Poll(), ElementsAre("frame", "Frame", "Frame"));
+}
+
+TEST_F(StrictCardTest, WrongKeyAborts) {
+  EXPECT_DEATH(SendAndComplete(Connect(), /*key=*/0), "the key is not registered");
+  const uint32_t too_short = sender_.Register(frame_.data(), frame_.size() - 1);
+  const uint32_t of_other_domain = receiver_.Register(frame_.data(), frame_.size());
+  EXPECT_DEATH(SendAndComplete(Connect(), too_short), "the key does not allow this access");
+  EXPECT_DEATH(SendAndComplete(Connect(), of_other_domain), "the key does not allow this access");
 }
 
 // The soak limits the files of a member to let the writes to its disk fail.

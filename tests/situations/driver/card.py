@@ -12,7 +12,9 @@ from typing import Iterator
 class Card:
     """Owns the directory of a card, which is removed when the program ends."""
 
-    def __init__(self, library: Path) -> None:
+    def __init__(self, library: Path, strict: bool = True) -> None:
+        """A strict card aborts a member that breaks a rule of verbs, but is too slow to measure."""
+        self._strict = strict
         self._library = library
         self._directory = tempfile.TemporaryDirectory(prefix="card_")
         self._lock = threading.Lock()
@@ -24,7 +26,7 @@ class Card:
         # default delay, a link would get too few comparisons before the deadline of a check.
         options = f"rdma_retry_ms_max=1000 {os.getenv('MEMBER_OPTIONS', '')}".strip()
         return {"LD_PRELOAD": str(self._library), "HAWSER_CARD": self._directory.name,
-                "MEMBER_OPTIONS": options}
+                "HAWSER_CARD_STRICT": str(int(self._strict)), "MEMBER_OPTIONS": options}
 
     @contextmanager
     def cut(self) -> Iterator[None]:

@@ -46,7 +46,8 @@ def over_rdma(program: Program, addresses: tuple[str, ...]) -> Program:
 def over_card(program: Program, library: Path) -> Program:
     """Returns a program that polls under load, as a member with a core of its own should."""
     options = {"rdma_spin_us_max": "500", **program.options}
-    return over_rdma(replace(program, card=Card(library), options=options), (CARD_ADDRESS,))
+    card = Card(library, strict=False)
+    return over_rdma(replace(program, card=card, options=options), (CARD_ADDRESS,))
 
 
 class Contestant:
