@@ -121,18 +121,24 @@ joined_file = rule(
 )
 
 def _renamed_program_test_impl(ctx):
-    link = ctx.actions.declare_file(ctx.label.name)
+    name = ctx.attr.program_name
+    link = ctx.actions.declare_file(ctx.label.name + ("_as/" + name if name else ""))
     ctx.actions.symlink(output = link, target_file = ctx.executable.program, is_executable = True)
     runfiles = ctx.runfiles(files = ctx.files.data)
     for target in ctx.attr.data + [ctx.attr.program]:
         runfiles = runfiles.merge(target[DefaultInfo].default_runfiles)
-    return [DefaultInfo(executable = link, runfiles = runfiles)]
+    return [
+        DefaultInfo(executable = link, runfiles = runfiles),
+        testing.TestEnvironment(ctx.attr.env),
+    ]
 
 renamed_program_test = rule(
     implementation = _renamed_program_test_impl,
     attrs = {
         "program": attr.label(executable = True, cfg = "target", mandatory = True),
         "data": attr.label_list(allow_files = True),
+        "env": attr.string_dict(),
+        "program_name": attr.string(doc = "The name to use instead of that of the test."),
     },
     test = True,
     doc = "Runs a program under the name of the test.",

@@ -6,7 +6,7 @@
 #include <memory>
 #include <string>
 
-#include "tests/support/recording_raft.h"
+#include "tests/integration/tested_link.h"
 #include "tests/support/test_messages.h"
 #include "tests/support/wait_until.h"
 #include "transport/transport.h"
@@ -24,14 +24,14 @@ struct Node {
     options.listen_address = listen;
     options.tuning.redial_delay_ms_max = 200;
     options.peer_silent_ms = 10000;
-    transport = *Transport::Create(options, &raft);
+    transport = *Transport::Create(OnlyTestedLink(options), &raft);
   }
   const std::string& address() const { return transport->listen_address(); }
   PeerStatus Peer() { return transport->Describe().peers[0]; }
 
   const NodeId id;
   Options options;
-  RecordingRaft raft;
+  TestedLinkRaft raft;
   std::unique_ptr<Transport> transport;
 };
 
@@ -97,7 +97,7 @@ TEST(AddressesTest, StreamSurvivesChangeOfAddresses) {
   ASSERT_TRUE(elsewhere->transport->AddPeer(1, {}).ok());
   ASSERT_TRUE(a.transport->UpdatePeer(2, {elsewhere->address()}).ok());
   ExpectMessage(&a, b.get());
-  EXPECT_EQ(a.Peer().connects, 1u);
+  EXPECT_EQ(a.Peer().connects, LinksOfStream());
   // Node 2 restarts at the new address.
   b.reset();
   ASSERT_TRUE(elsewhere->transport->Start().ok());
@@ -121,7 +121,7 @@ TEST(AddressesTest, AddressOfAnotherMemberIsRejected) {
   ASSERT_TRUE(c.transport->Start().ok());
   EXPECT_TRUE(WaitUntil([&] { return a.Peer().reason == CloseReason::kWrongNode; }))
       << CloseReasonName(a.Peer().reason) << ": " << a.Peer().reason_text;
-  EXPECT_EQ(a.Peer().connects, 1u);
+  EXPECT_EQ(a.Peer().connects, LinksOfStream());
   EXPECT_EQ(c.raft.MessageCount(), 0u);
   // UpdatePeer with the new address of node 2 restores the stream.
   Node moved(2);

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <atomic>
+#include <cstdio>
 #include <memory>
 #include <string>
 #include <vector>
@@ -16,7 +17,10 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
+#include "admin/server/tls_credentials.h"
+#include "base/log.h"
 #include "tests/integration/admin_pair.h"
+#include "tests/integration/descriptor_shortage.h"
 #include "tests/support/test_certificates.h"
 #include "tests/support/wait_until.h"
 #include "transport/link/address.h"
@@ -27,11 +31,12 @@ namespace {
 // A connection to a port of this machine. A read fails after 20 s.
 class Connection {
  public:
-  explicit Connection(const std::string& address) {
+  // Uses `fd` as its socket, if there is one.
+  explicit Connection(const std::string& address, int fd = -1) : fd_(fd) {
     const Address parsed = *ParseAddress(address);
     SocketAddress to;
     EXPECT_TRUE(ToSocketAddress(parsed.host, parsed.port, &to));
-    fd_ = socket(to.storage.ss_family, SOCK_STREAM, 0);
+    if (fd_ < 0) fd_ = socket(to.storage.ss_family, SOCK_STREAM, 0);
     const timeval patience{20, 0};
     setsockopt(fd_, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience));
     EXPECT_EQ(connect(fd_, to.get(), sizeof(to.storage)), 0);
@@ -307,6 +312,70 @@ TEST_F(AdminHttpsTest, OnlyCertificatesNamedInReadersMayRead) {
   }
   const CertificateSet other = ca_.IssueNode(3);
   ExpectStatus(403, AskWith(&other));
+}
+
+class AdminShortageTest : public AdminHttpsTest {
+ protected:
+  void SetUp() override {
+    if (!DescriptorShortage::kPossible) GTEST_SKIP() << "this sanitizer needs descriptors";
+    SetLogSink([this](const LogLine& line) {
+      if (absl::StrContains(line.text, "the HTTP server does not start")) http_has_failed_ = true;
+    });
+  }
+  void TearDown() override {
+    pair_.reset();
+    SetLogSink(nullptr);
+  }
+
+  void ExpectBothPortsServe(const TestCa& ca) {
+    CertificateBundle caller;
+    caller.set = ca.IssueNode(2);
+    EXPECT_TRUE(WaitUntil([&] { return absl::StartsWith(AskWith(&caller.set), "HTTP/1.1 200 "); }));
+    EXPECT_TRUE(WaitUntil([&] {
+      admin::Admin::Stub stub(
+          grpc::CreateChannel(pair_->admin->listen_address(), MakeChannelCredentials(caller)));
+      admin::StreamList list;
+      return stub.ListStreams(AdminPair::Context().get(), {}, &list).ok();
+    }));
+    EXPECT_TRUE(pair_->Delivers(10));
+  }
+
+  // Installs a certificate of `ca` while the descriptors suffice only to read its files.
+  void ReloadDuringShortage(const TestCa& ca) {
+    admin::AdminOptions next;
+    WriteCertificates(ca.IssueNode(1), "next", &next);
+    const DescriptorShortage shortage(/*spare=*/1);
+    ASSERT_EQ(rename(next.tls_ca_file.c_str(), options_.tls_ca_file.c_str()), 0);
+    ASSERT_EQ(rename(next.tls_key_file.c_str(), options_.tls_key_file.c_str()), 0);
+    ASSERT_EQ(rename(next.tls_certificate_file.c_str(), options_.tls_certificate_file.c_str()), 0);
+    EXPECT_TRUE(WaitUntil([&] { return http_has_failed_.load(); }));
+    absl::SleepFor(kShortage);
+  }
+
+  static constexpr absl::Duration kShortage = absl::Milliseconds(300);
+  std::atomic<bool> http_has_failed_{false};
+};
+
+TEST_F(AdminShortageTest, PortsServeAfterConnectionsHaveFoundNoDescriptor) {
+  {
+    const int sockets[] = {socket(AF_INET, SOCK_STREAM, 0), socket(AF_INET, SOCK_STREAM, 0)};
+    const DescriptorShortage shortage(/*spare=*/0);
+    const Connection to_grpc(pair_->admin->listen_address(), sockets[0]);
+    const Connection to_http(pair_->admin->http_address(), sockets[1]);
+    absl::SleepFor(kShortage);
+  }
+  ExpectBothPortsServe(ca_);
+}
+
+TEST_F(AdminShortageTest, PortsServeAfterCertificateWasRenewedMeanwhile) {
+  ReloadDuringShortage(ca_);
+  ExpectBothPortsServe(ca_);
+}
+
+TEST_F(AdminShortageTest, PortsServeAfterCaWasReplacedMeanwhile) {
+  const TestCa next("next ca");
+  ReloadDuringShortage(next);
+  ExpectBothPortsServe(next);
 }
 
 }  // namespace

@@ -9,7 +9,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
+#include "tests/integration/tested_link.h"
 #include "tests/support/test_messages.h"
+#include "tests/support/wait_until.h"
 
 namespace hawser {
 namespace {
@@ -38,10 +40,10 @@ void WriteCertificates(const CertificateSet& set, const std::string& name,
 }
 
 AdminPair::AdminPair(const admin::AdminOptions& options, const Options& base) {
-  Options one = base;
+  Options one = WithTestedLink(base);
   one.node_id = 1;
   one.cluster_id = "test";
-  Options two;
+  Options two = WithTestedLink();
   two.node_id = 2;
   two.cluster_id = "test";
   // The event loops can stall on a loaded machine.
@@ -55,6 +57,11 @@ AdminPair::AdminPair(const admin::AdminOptions& options, const Options& base) {
   HAWSER_CHECK(b->AddPeer(1, {}).ok());
   HAWSER_CHECK(a->Start().ok() && b->Start().ok());
   raft_a.WaitFor([&](const Recorded& seen) { return !seen.up.empty(); });
+  if (OnCard()) {
+    HAWSER_CHECK(a->PinLink(2, LinkKind::kRdma).ok() && b->PinLink(1, LinkKind::kRdma).ok());
+    EXPECT_TRUE(
+        WaitUntil([&] { return SendsOnTestedLink(a.get()) && SendsOnTestedLink(b.get()); }));
+  }
   absl::StatusOr<std::unique_ptr<admin::AdminServer>> started =
       admin::AdminServer::Start(a.get(), options);
   HAWSER_CHECK(started.ok());

@@ -26,7 +26,7 @@ void WriteCertificates(const CertificateSet& set, const std::string& name,
                        admin::AdminOptions* options);
 
 // Runs node 1 with an admin server, and node 2. Both respond to calls of "echo" with the request.
-// Must be used on one thread.
+// On the card, both pin RDMA. Must be used on one thread.
 class AdminPair {
  public:
   explicit AdminPair(const admin::AdminOptions& options, const Options& base = {});

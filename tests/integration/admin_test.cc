@@ -21,6 +21,7 @@
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
 #include "tests/integration/admin_pair.h"
+#include "tests/integration/tested_link.h"
 #include "tests/support/test_messages.h"
 #include "tests/support/wait_until.h"
 
@@ -117,13 +118,13 @@ TEST_F(AdminTest, NodeAndStreamAreShown) {
   ASSERT_TRUE(StreamBecomes([](const admin::Stream& stream) {
     return stream.ledger().acknowledged().messages() >= 100;
   }));
-  EXPECT_EQ(stream_.link(), admin::LINK_GRPC);
+  EXPECT_EQ(stream_.link(), OnCard() ? admin::LINK_RDMA : admin::LINK_GRPC);
   EXPECT_EQ(stream_.state(), "up");
   EXPECT_GE(stream_.sent().messages(), 100u);
   EXPECT_GT(stream_.sent().bytes_saved(), 0);
   ASSERT_EQ(stream_.links_size(), 2);
   EXPECT_TRUE(stream_.links(0).up());
-  EXPECT_FALSE(stream_.links(1).up());
+  EXPECT_EQ(stream_.links(1).up(), OnCard());
   ASSERT_TRUE(StreamBecomes([](const admin::Stream& s) { return s.links(0).rtt().count() > 2; }));
   EXPECT_GT(stream_.links(0).rtt().p50_us(), 0);
   admin::StreamList list;
@@ -198,7 +199,7 @@ TEST_F(AdminTest, ChangesWithoutTokenAreRefused) {
   EXPECT_EQ(Release(2, ""), StatusCode::UNAUTHENTICATED);
   EXPECT_EQ(Pin(2, admin::LINK_GRPC, "0123456789abcdef-wrong"), StatusCode::PERMISSION_DENIED);
   EXPECT_EQ(Release(2, std::string(3000, 'x')), StatusCode::PERMISSION_DENIED);
-  EXPECT_EQ(pair_.a->Describe().peers[0].pinned, LinkKind::kNone);
+  EXPECT_EQ(pair_.a->Describe().peers[0].pinned, OnCard() ? LinkKind::kRdma : LinkKind::kNone);
   EXPECT_EQ(pair_.a->Describe().peers[0].drain, DrainState::kNone);
   EXPECT_EQ(pair_.admin->refused(), 6u);
 }

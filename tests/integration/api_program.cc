@@ -12,6 +12,8 @@
 #include "absl/time/clock.h"
 #include "codec/message_view.h"
 #include "tests/integration/api_program_faults.h"
+#include "tests/integration/descriptor_shortage.h"
+#include "tests/integration/tested_link.h"
 #include "tests/support/test_certificates.h"
 
 namespace hawser {
@@ -20,19 +22,22 @@ namespace {
 constexpr int kSteps = 120;
 constexpr uint32_t kContents = 1000;
 
+void IssueCertificate(NodeId node, Options* options) {
+  static const auto* const ca = new TestCa;
+  WriteCertificates(ca->IssueNode(node), absl::StrCat("node", node), options);
+}
+
 Options OptionsOf(NodeId node, bool tls) {
   Options options;
   options.node_id = node;
   options.cluster_id = "test";
-  options.link_policy = LinkPolicy::kGrpc;
   options.loop_mode = LoopMode::kPoll;
   options.tuning.redial_delay_ms_max = 20;
   options.peer_silent_ms = 10000;  // Builds with sanitizers are slow.
-  if (tls) {
-    static const auto* const ca = new TestCa;
-    WriteCertificates(ca->IssueNode(node), absl::StrCat("node", node), &options);
-  }
-  return options;
+  options.tuning.tls_reload_ms = 10;
+  if (node == 2) options.message_entries_max = ApiProgramNode::kEntriesMaxOfNode2;
+  if (tls) IssueCertificate(node, &options);
+  return WithTestedLink(options);
 }
 
 // Shuts down all TCP connections of this process, which are those between the nodes.
@@ -50,9 +55,8 @@ void CutConnections() {
 
 ApiProgram::ApiProgram(uint32_t seed, const std::string& directory)
     : random_(seed), seed_(seed), maker_(directory, work_.executor()) {
-  const bool tls = Below(4) == 0;
   for (size_t i = 0; i < nodes_.size(); ++i) {
-    nodes_[i] = std::make_unique<ApiProgramNode>(OptionsOf(i + 1, tls), &maker_, work_.executor());
+    nodes_[i] = std::make_unique<ApiProgramNode>(OptionsOf(i + 1, tls_), &maker_, work_.executor());
   }
   for (const auto& node : nodes_) node->Connect(*Other(node.get()));
   if (Below(2) == 0) work_.StartThread();
@@ -63,13 +67,15 @@ ApiProgramNode* ApiProgram::Other(const ApiProgramNode* node) const {
 }
 
 void ApiProgram::Run() {
-  ASSERT_TRUE(TurnUntil([this] { return BothConnected(); })) << "the nodes do not connect";
+  ASSERT_TRUE(ReachTestedLink()) << "the nodes do not connect";
   for (const auto& node : nodes_) node->CheckStatus();
-  if (Below(3) == 0) SetFileFaults(seed_, 30);
+  SetFileFaults(seed_, file_faults_one_in_);
   for (int step = 0; step < kSteps; ++step) {
     Step();
+    if (Below(8) == 0) Disturb(nodes_[Below(2)].get());
     for (uint32_t turns = Below(6); turns > 0; --turns) Turn(absl::Microseconds(Below(3) * 100));
   }
+  for (const auto& node : nodes_) node->Insist(false);
   if (Below(2) == 0) Settle();
   StopAndCheck();
 }
@@ -89,6 +95,40 @@ void ApiProgram::Step() {
   if (what < 37) return CancelOne();
   if (what < 39) return Below(3) == 0 ? CutConnections() : void();
   if (Below(2) == 0) from->Reconnect(*Other(from));
+}
+
+void ApiProgram::Disturb(ApiProgramNode* node) {
+  const uint32_t what = Below(16);
+  if (what < 6) {
+    const LinkKind link = what < 2 ? LinkKind::kGrpc : TestedLink();
+    EXPECT_TRUE(node->transport()->PinLink(Other(node)->id(), link).ok());
+  } else if (what < 10) {
+    node->Insist(what == 6);
+  } else if (what < 12) {
+    if (tls_) RenewCertificate(node->id());
+  } else if (what < 13) {
+    if (DescriptorShortage::kPossible) RunOutOfDescriptors(node);
+  } else if (what < 14) {
+    node->ForgetMessages();
+  } else {
+    EXPECT_TRUE(ReachTestedLink()) << "the link does not return";
+  }
+}
+
+void ApiProgram::RenewCertificate(NodeId node) {
+  SetFileFaults(0, 0);
+  Options files;
+  IssueCertificate(node, &files);
+  SetFileFaults(Below(1000), file_faults_one_in_);
+}
+
+void ApiProgram::RunOutOfDescriptors(ApiProgramNode* from) {
+  const DescriptorShortage shortage(static_cast<int>(Below(4)));
+  if (Below(2) == 0) from->Reconnect(*Other(from));
+  for (int i = 0; i < 30; ++i) {
+    if (i % 10 == 0) SendNewSnapshot(from);
+    Turn(absl::Milliseconds(1));
+  }
 }
 
 void ApiProgram::SendAppend(ApiProgramNode* from) {
@@ -219,8 +259,8 @@ CallDone ApiProgram::Ended(Operation* operation, uint32_t plan, int stores) {
 }
 
 void ApiProgram::Turn(absl::Duration wait) {
-  nodes_[0]->transport()->Poll(absl::Now() + wait);
-  nodes_[1]->transport()->Poll(absl::InfinitePast());
+  nodes_[0]->Poll(absl::Now() + wait);
+  nodes_[1]->Poll(absl::InfinitePast());
   work_.RunAll();
 }
 
@@ -233,7 +273,15 @@ bool ApiProgram::TurnUntil(const std::function<bool()>& done) {
   return true;
 }
 
-bool ApiProgram::BothConnected() const { return nodes_[0]->connected() && nodes_[1]->connected(); }
+bool ApiProgram::ReachTestedLink() {
+  for (const auto& node : nodes_) {
+    EXPECT_TRUE(node->transport()->PinLink(Other(node.get())->id(), TestedLink()).ok());
+  }
+  const auto has_reached = [](const std::unique_ptr<ApiProgramNode>& node) {
+    return node->connected() && SendsOnTestedLink(node->transport());
+  };
+  return TurnUntil([&] { return has_reached(nodes_[0]) && has_reached(nodes_[1]); });
+}
 
 void ApiProgram::Settle() {
   SetFileFaults(0, 0);
@@ -243,7 +291,7 @@ void ApiProgram::Settle() {
   for (const Operation& operation : operations_) {
     EXPECT_TRUE(all_ended || has_ended(operation)) << operation.text << " does not end";
   }
-  ASSERT_TRUE(TurnUntil([this] { return BothConnected(); })) << "the nodes do not connect again";
+  ASSERT_TRUE(ReachTestedLink()) << "the nodes do not connect again";
   for (const auto& node : nodes_) {
     const TransferPlan plan = NewPlan();
     SendSnapshot({node.get(), 1, plan}, absl::InfiniteFuture());
@@ -260,8 +308,9 @@ void ApiProgram::StopAndCheck() {
     work_.StopThread();
     work_.RunAll();
   }
-  for (const auto& node : nodes_) node->ForgetMessages();
+  nodes_[0]->ForgetMessages();
   for (const auto& node : nodes_) node->DestroyTransport();
+  nodes_[1]->ForgetMessages();
   work_.StopThread();
   work_.RunAll();
   SetFileFaults(0, 0);

@@ -21,7 +21,8 @@
 namespace hawser {
 
 // Sends messages, calls and snapshots between two nodes of this process, cancels them, removes
-// peers, cuts connections, and stops. Fails the test if the transport breaks a promise.
+// peers, cuts connections, switches links, renews certificates, runs out of descriptors, and stops.
+// Fails the test if the transport breaks a promise.
 //
 // A seed determines all steps, but not when the network and the threads make progress.
 class ApiProgram {
@@ -56,6 +57,9 @@ class ApiProgram {
   void SendNewSnapshot(ApiProgramNode* from);
   void SendSnapshot(const Snapshot& snapshot, absl::Time deadline);
   void CancelOne();
+  void Disturb(ApiProgramNode* node);
+  void RenewCertificate(NodeId node);
+  void RunOutOfDescriptors(ApiProgramNode* from);
 
   TransferPlan NewPlan();
   absl::Time AnyDeadline();
@@ -68,13 +72,16 @@ class ApiProgram {
   void Turn(absl::Duration wait);
   // Runs turns until `done()` returns true. Returns false after a minute.
   bool TurnUntil(const std::function<bool()>& done);
-  bool BothConnected() const;
+  // Pins the tested link, and runs turns until both nodes send on it. Returns false after a minute.
+  bool ReachTestedLink();
   // Waits for all operations, and checks that the nodes still work.
   void Settle();
   void StopAndCheck();
 
   std::mt19937 random_;
   const uint32_t seed_;
+  const bool tls_ = Below(3) == 0;
+  const uint32_t file_faults_one_in_ = Below(3) == 0 ? 30 : 0;
   WorkQueue work_;
   TransferMaker maker_;
   std::deque<Operation> operations_;

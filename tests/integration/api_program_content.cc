@@ -64,6 +64,7 @@ class ExecutorWriter final : public ContentWriter {
       }
       EXPECT_TRUE(bytes == left_.substr(0, bytes.size())) << "other content has arrived";
       left_.remove_prefix(std::min(bytes.size(), left_.size()));
+      lease = Lease();
       std::move(done)(absl::OkStatus());
     });
   }
@@ -127,8 +128,8 @@ void WorkQueue::RunNext(std::unique_lock<std::mutex>* lock) {
   work_.pop_front();
   lock->unlock();
   std::move(work)();
-  work = nullptr;  // Destroys what the work has captured, which can add more work.
   lock->lock();
+  finished_.push_back(std::move(work));
 }
 
 std::unique_ptr<ContentReader> ReadOnExecutor(absl::string_view content, CallExecutor executor) {

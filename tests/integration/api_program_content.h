@@ -17,7 +17,8 @@
 
 namespace hawser {
 
-// Runs the work of readers, writers and endpoints in order: inside RunAll, or on a thread.
+// Runs the work of readers, writers and endpoints in order: inside RunAll, or on a thread. Keeps
+// finished work, as a pool does whose futures the application still has.
 class WorkQueue {
  public:
   WorkQueue() = default;
@@ -46,6 +47,7 @@ class WorkQueue {
   std::deque<Work> work_;
   bool stopping_ = false;
   std::thread thread_;
+  std::deque<Work> finished_;
 };
 
 // Returns a reader of `content`, which must exist as long as the reader. The reader uses its own

@@ -44,6 +44,13 @@ absl::string_view TestContent(uint64_t number, size_t bytes) {
   return absl::string_view(*pattern).substr(number * 4099 % kOffsetMax, bytes);
 }
 
+void ExpectTestContent(const MessageView& append) {
+  std::string payload;
+  for (const EntryView& entry : append.entries)
+    payload.append(entry.data.data(), entry.data.size());
+  EXPECT_TRUE(payload == TestContent(append.log_term, append.commit)) << "a message has changed";
+}
+
 InsideSend::InsideSend() { inside_send = true; }
 InsideSend::~InsideSend() { inside_send = false; }
 

@@ -8,6 +8,7 @@
 #include <cstdint>
 
 #include "absl/strings/string_view.h"
+#include "codec/message_view.h"
 #include "transport/ownership.h"
 
 namespace hawser {
@@ -17,6 +18,9 @@ inline constexpr size_t kTestContentBytesMax = 3 << 20;
 // Returns the first `bytes` bytes of the content with this number. Contents with different numbers
 // differ in almost every byte.
 absl::string_view TestContent(uint64_t number, size_t bytes);
+
+// Expects that the entries of `append` contain TestContent(log_term, commit).
+void ExpectTestContent(const MessageView& append);
 
 // Exists while its thread is inside Transport::Send, which must not release memory.
 class InsideSend {

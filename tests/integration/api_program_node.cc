@@ -7,12 +7,13 @@
 #include <utility>
 
 #include "absl/strings/match.h"
+#include "tests/integration/tested_link.h"
 #include "transport/status.h"
 
 namespace hawser {
 namespace {
 
-constexpr size_t kKeptMax = 8;
+constexpr int kRepetitionsMax = 100000;
 
 // Returns `options` with a log sink that fails the test if a system call was given memory that is
 // not accessible.
@@ -64,28 +65,23 @@ void ApiProgramNode::Connect(const ApiProgramNode& other) {
 void ApiProgramNode::Reconnect(const ApiProgramNode& other) {
   EXPECT_TRUE(transport_->RemovePeer(other.id()).ok());
   EXPECT_TRUE(transport_->AddPeer(other.id(), {other.transport()->listen_address()}).ok());
+  EXPECT_TRUE(transport_->PinLink(other.id(), TestedLink()).ok());
 }
 
 void ApiProgramNode::CheckStatus() const {
   const TransportStatus status = transport_->Describe();
   ASSERT_EQ(status.peers.size(), 1u);
-  int links_up = 0;
+  uint64_t links_up = 0;
   for (const LinkStatus& link : status.peers[0].links) {
     links_up += link.up ? 1 : 0;
     EXPECT_EQ(link.remote_address.empty(), !link.up) << "address: " << link.remote_address;
   }
-  EXPECT_EQ(links_up, 1);
+  EXPECT_EQ(links_up, LinksOfStream());
 }
 
 void ApiProgramNode::OnMessage(NodeId, GroupId, const MessageView& message, Lease lease) {
-  std::string payload;
-  for (const EntryView& entry : message.entries) {
-    payload.append(entry.data.data(), entry.data.size());
-  }
-  EXPECT_TRUE(payload == TestContent(message.log_term, message.commit)) << "a message has changed";
-  if (message.entries.empty() || message.log_term % 3 != 0) return;
-  kept_.emplace_back(message.entries[0].data, std::move(lease));
-  if (kept_.size() > kKeptMax) kept_.pop_front();
+  ExpectTestContent(message);
+  if (message.log_term % 3 != 0) kept_.emplace_back(message, std::move(lease));
 }
 
 void ApiProgramNode::OnCallAppend(NodeId from, GroupId group, const MessageView& message,
@@ -111,11 +107,43 @@ void ApiProgramNode::Echo(const TransferPlan& plan, CallResponder responder) {
   executor_(std::move(reply));
 }
 
-ApiProgramNode::Kept::Kept(absl::string_view bytes, Lease lease)
-    : expected(bytes), bytes(bytes), lease(std::move(lease)) {}
+void ApiProgramNode::ForgetMessages() {
+  for (const OwnedMessage& message : kept_) ExpectTestContent(message.view());
+  kept_.clear();
+}
 
-ApiProgramNode::Kept::~Kept() {
-  EXPECT_TRUE(bytes == expected) << "a lease does not keep its bytes";
+void ApiProgramNode::Poll(absl::Time deadline) {
+  repetitions_ = 0;
+  transport_->Poll(deadline);
+}
+
+void ApiProgramNode::Insist(bool insists) {
+  if (std::exchange(insists_, insists)) return;
+  SendAgain();
+  CallAgain();
+}
+
+bool ApiProgramNode::Repeats() {
+  if (insists_ && ++repetitions_ == kRepetitionsMax) {
+    ADD_FAILURE() << "callbacks that send again keep a turn from ending";
+    insists_ = false;
+  }
+  return insists_;
+}
+
+void ApiProgramNode::SendAgain() {
+  if (!Repeats()) return;
+  const EntryView entries[kEntriesMaxOfNode2 + 1] = {};
+  MessageView message;
+  message.type = MessageType::kApp;
+  message.entries = absl::MakeConstSpan(entries, id_ == 1 ? kEntriesMaxOfNode2 + 1 : 1);
+  transport_->Send(3 - id_, /*group=*/5000, message);
+}
+
+void ApiProgramNode::CallAgain() {
+  if (!Repeats()) return;
+  transport_->Call(/*node=*/99, EchoEndpoint(), "", absl::InfiniteFuture(),
+                   [this](const CallResult&) { CallAgain(); });
 }
 
 }  // namespace hawser

@@ -25,6 +25,8 @@ namespace hawser {
 // whenever its messages arrive. Loop thread only.
 class ApiProgramNode final : public RaftHandler {
  public:
+  static constexpr uint32_t kEntriesMaxOfNode2 = 8;
+
   // Both endpoints have names of the maximum length.
   static const std::string& EchoEndpoint();     // Called with Call.
   static const std::string& ContentEndpoint();  // Called with CallWithContent.
@@ -42,8 +44,12 @@ class ApiProgramNode final : public RaftHandler {
   bool connected() const { return connected_; }
   // Expects a status that shows the only peer, and the addresses of its links.
   void CheckStatus() const;
-  // Releases the messages that the node has kept.
-  void ForgetMessages() { kept_.clear(); }
+  void Poll(absl::Time deadline);
+  // While a node insists, its callbacks at once repeat an append that is over the limit of node 2,
+  // and a call to an unknown node.
+  void Insist(bool insists);
+  // Checks and releases the messages that the node has kept.
+  void ForgetMessages();
   void DestroyTransport() { transport_.reset(); }
 
   // Implements RaftHandler.
@@ -52,31 +58,26 @@ class ApiProgramNode final : public RaftHandler {
                     CallResponder responder) override;
   std::unique_ptr<ContentWriter> OnSnapshot(NodeId from, GroupId group,
                                             const MessageView& message) override;
-  void OnUnreachable(NodeId node, const LossReport& report) override {}
+  void OnUnreachable(NodeId node, const LossReport& report) override { SendAgain(); }
+  void OnWritable(NodeId node) override { SendAgain(); }
   void OnPeerChange(NodeId node, bool up, LinkKind link, CloseReason reason) override {
     connected_ = up;
   }
 
  private:
-  // A received payload that a lease keeps.
-  struct Kept {
-    Kept(absl::string_view bytes, Lease lease);
-    ~Kept();
-    Kept(const Kept&) = delete;
-    Kept& operator=(const Kept&) = delete;
-
-    const std::string expected;
-    const absl::string_view bytes;
-    const Lease lease;
-  };
-
+  // Returns true if a callback should repeat what has failed.
+  bool Repeats();
+  void SendAgain();
+  void CallAgain();
   void Echo(const TransferPlan& plan, CallResponder responder);
 
   TransferMaker* const maker_;
   const CallExecutor executor_;
   const NodeId id_;
   bool connected_ = false;
-  std::deque<Kept> kept_;
+  bool insists_ = false;
+  int repetitions_ = 0;  // In the current turn.
+  std::deque<OwnedMessage> kept_;
   std::unique_ptr<Transport> transport_;
 };
 

@@ -26,6 +26,7 @@
 #include "tests/integration/api_program_content.h"
 #include "tests/integration/api_program_faults.h"
 #include "tests/integration/api_program_threads.h"
+#include "tests/integration/tested_link.h"
 #include "transport/content_io.h"
 
 namespace hawser {
@@ -40,7 +41,8 @@ std::string MakeDirectory() {
 
 std::vector<uint32_t> Seeds() {
   const char* const text = std::getenv("HAWSER_SEEDS");
-  const std::vector<std::string> ends = absl::StrSplit(text == nullptr ? "1..24" : text, "..");
+  const char* const usual = OnCard() ? "1..8" : "1..24";
+  const std::vector<std::string> ends = absl::StrSplit(text == nullptr ? usual : text, "..");
   uint32_t first = 0;
   uint32_t last = 0;
   HAWSER_CHECK(absl::SimpleAtoi(ends.front(), &first) && absl::SimpleAtoi(ends.back(), &last));
@@ -55,8 +57,8 @@ class ApiProgramTest : public ::testing::TestWithParam<uint32_t> {
   ApiProgramTest() {
     std::printf(
         "To run only this program: bazel test --config=opt --test_env=HAWSER_SEEDS=%u "
-        "//tests/integration:api_program_test\n",
-        GetParam());
+        "//tests/integration:api_program%s_test\n",
+        GetParam(), OnCard() ? "_card" : "");
     std::fflush(stdout);
   }
 };

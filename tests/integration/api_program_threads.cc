@@ -20,6 +20,7 @@
 #include "tests/integration/api_program_content.h"
 #include "tests/integration/api_program_memory.h"
 #include "tests/integration/api_program_transfer.h"
+#include "tests/integration/tested_link.h"
 #include "tests/sim/sim_random.h"
 #include "tests/support/test_certificates.h"
 #include "tests/support/wait_until.h"
@@ -107,7 +108,7 @@ class ActingNode final : public RaftHandler {
   void Connect(ActingNode* other);
   // Starts the threads.
   void Begin();
-  bool connected() const { return connected_; }
+  bool connected() const { return connected_ && SendsOnTestedLink(transport_.get()); }
   bool has_acted() const { return actions_ >= kActions; }
   // Returns true if nothing is left to do, and everything that was accepted has arrived.
   bool IsSettled() const {
@@ -140,7 +141,8 @@ class ActingNode final : public RaftHandler {
   // Memory that is overwritten and freed when its Hold is released.
   struct Lent {
     ActingNode* node;
-    std::string bytes;
+    absl::Span<char> bytes;
+    std::string heap;  // Empty if the bytes are in the pool, from which RDMA sends without a copy.
   };
   struct Append {
     std::array<EntryView, 2> entries;
@@ -189,6 +191,8 @@ class ActingNode final : public RaftHandler {
   const uint32_t flooding_percent_ = habits_.Percent(50) ? 95 : 0;
   const bool stops_in_callback_ = habits_.Percent(50);
   const std::unique_ptr<Transport> transport_;
+  PayloadPool* const pool_ = transport_->payload_pool();
+  std::array<OwnedMessage, 16> kept_;  // Loop thread only.
   ActingNode* other_ = nullptr;
   std::array<Group, kGroups> groups_;
   std::vector<std::thread> threads_;
@@ -233,6 +237,7 @@ void ActingNode::Connect(ActingNode* other) {
   other_ = other;
   EXPECT_TRUE(
       transport_->AddPeer(other->options_.node_id, {other->transport_->listen_address()}).ok());
+  EXPECT_TRUE(transport_->PinLink(other->options_.node_id, TestedLink()).ok());
   EXPECT_TRUE(transport_->Start().ok());
   if (options_.loop_mode == LoopMode::kPoll) threads_.emplace_back([this] { RunThread(true); });
 }
@@ -382,7 +387,8 @@ void ActingNode::Command() {
     case 1:
       return transport_->MeasureLinks(to).IgnoreError();
     case 2:
-      return transport_->PinLink(to, LinkKind::kGrpc).IgnoreError();
+      return transport_->PinLink(to, dice.Percent(30) ? LinkKind::kGrpc : TestedLink())
+          .IgnoreError();
     case 3:
       return transport_->ShareStatus("status");
     case 4:
@@ -403,20 +409,24 @@ void ActingNode::Command() {
 }
 
 ContentSegment ActingNode::Lend(absl::string_view bytes) {
-  auto* const lent = new Lent{this, std::string(bytes)};
+  auto* const lent = new Lent{this, {}, ""};
+  char* data = dice.Percent(50) ? pool_->Allocate(bytes.size()).data() : nullptr;
+  if (data == nullptr) data = lent->heap.assign(bytes.size() + 1, '?').data();
+  lent->bytes = {data, bytes.copy(data, bytes.size())};
   ++open_holds_;
   const auto release = [](void* argument) {
     ActingNode* const node = static_cast<Lent*>(argument)->node;
     node->OnCallback();
     node->TakeBack({nullptr, argument});
   };
-  return {lent->bytes, {release, lent}};
+  return {{data, bytes.size()}, {release, lent}};
 }
 
 void ActingNode::TakeBack(Hold hold) {
   const std::unique_ptr<Lent> lent(static_cast<Lent*>(hold.argument));
   if (lent == nullptr) return;
   explicit_bzero(lent->bytes.data(), lent->bytes.size());
+  if (lent->heap.empty()) pool_->Free(lent->bytes.data());
   --open_holds_;
 }
 
@@ -480,14 +490,17 @@ void ActingNode::CheckAppend(GroupId group, const MessageView& message) {
   const bool is_append = message.type == MessageType::kApp;
   const uint64_t before = std::exchange(groups_[group].arrived[is_append ? 0 : 1], message.index);
   EXPECT_GT(message.index, before) << "a message of group " << group << " is out of order";
-  std::string payload;
-  for (const EntryView& entry : message.entries) absl::StrAppend(&payload, entry.data);
-  EXPECT_TRUE(!is_append || payload == TestContent(message.log_term, message.commit))
-      << "a message has changed";
+  if (is_append) ExpectTestContent(message);
 }
 
-void ActingNode::OnMessage(NodeId, GroupId group, const MessageView& message, Lease) {
+void ActingNode::OnMessage(NodeId, GroupId group, const MessageView& message, Lease lease) {
   CheckAppend(group, message);
+  if (message.type == MessageType::kApp && dice.Percent(10)) {
+    OwnedMessage old(message, std::move(lease));
+    std::swap(old, kept_[dice.Below(kept_.size())]);
+    program_->work.executor()(
+        [old = std::move(old)]() mutable { ExpectTestContent(std::exchange(old, {}).view()); });
+  }
   OnCallback();
   arrived_ += message.type == MessageType::kApp;
 }
@@ -521,12 +534,13 @@ void ActingNode::StopAndCheck() {
   EXPECT_EQ(open_holds_, 0) << "Holds were not released exactly once";
 }
 
+// Each call replaces the certificate of a node that has one.
 Options RandomOptions(NodeId node, uint32_t seed) {
   SimRandom shared(seed);
   Options options;
   options.node_id = node;
   options.cluster_id = "test";
-  options.link_policy = LinkPolicy::kGrpc;
+  options.tuning.tls_reload_ms = 10;
   options.log_sink = [](const LogLine&) {};
   options.tuning.redial_delay_ms_max = 20;
   options.peer_silent_ms = 60000;  // The threads compete for cores.
@@ -537,7 +551,7 @@ Options RandomOptions(NodeId node, uint32_t seed) {
     static const auto* const ca = new TestCa;
     WriteCertificates(ca->IssueNode(node), absl::StrCat("threads", node), &options);
   }
-  return options;
+  return WithTestedLink(options);
 }
 
 }  // namespace
@@ -552,6 +566,7 @@ void RunThreadedProgram(uint32_t seed) {
   EXPECT_TRUE(WaitUntil([&] { return one.connected() && two.connected(); }));
   one.Begin();
   two.Begin();
+  RandomOptions(1 + seed % 2, seed);  // Renews a certificate.
   EXPECT_TRUE(WaitUntil([&] { return one.has_acted() && two.has_acted(); }));
   if (!program.faults) {
     EXPECT_TRUE(WaitUntil([&] { return one.IsSettled() && two.IsSettled(); }))

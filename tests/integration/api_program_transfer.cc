@@ -2,8 +2,10 @@
 
 #include <gtest/gtest.h>
 
+#include <cerrno>
 #include <filesystem>
 #include <fstream>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -21,9 +23,12 @@ namespace {
 // The number of paths to which the writers of one node write.
 constexpr uint32_t kPaths = 2;
 
-std::string ReadAll(const std::string& path) {
+// Returns nothing if the process has no descriptor for the file.
+std::optional<std::string> ReadAll(const std::string& path) {
   std::string bytes(std::filesystem::file_size(path), '\0');
-  std::ifstream(path, std::ios::binary).read(bytes.data(), static_cast<long>(bytes.size()));
+  std::ifstream file(path, std::ios::binary);
+  if (!file.is_open() && errno == EMFILE) return std::nullopt;
+  file.read(bytes.data(), static_cast<long>(bytes.size()));
   return bytes;
 }
 
@@ -88,8 +93,9 @@ std::unique_ptr<ContentWriter> TransferMaker::Writer(const TransferPlan& plan, N
   }
   const std::string path = absl::StrCat(directory_, "/node", node, ".", choice % kPaths);
   return WriteFile(path, executor_, [=](ContentWriter::Done done) {
-    const std::string content = ReadAll(path);
-    EXPECT_TRUE(content == expected) << path << " has " << content.size() << " bytes instead of "
+    const std::optional<std::string> content = ReadAll(path);
+    if (!content) return std::move(done)(absl::ResourceExhaustedError("no descriptor"));
+    EXPECT_TRUE(content == expected) << path << " has " << content->size() << " bytes instead of "
                                      << expected.size() << ", or other bytes";
     ++*stored;
     std::move(done)(absl::OkStatus());

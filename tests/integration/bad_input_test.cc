@@ -14,8 +14,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "tests/integration/tested_link.h"
 #include "tests/support/raw_grpc.h"
-#include "tests/support/recording_raft.h"
 #include "tests/support/resident_bytes.h"
 #include "tests/support/test_messages.h"
 #include "tests/support/wait_until.h"
@@ -27,7 +27,7 @@ namespace {
 constexpr char kAddressOfNode1[] = "HAWSER_ADDRESS_OF_NODE_1";
 
 Options OptionsOf(NodeId node) {
-  Options options;
+  Options options = OnlyTestedLink();
   options.node_id = node;
   options.cluster_id = "test";
   options.tuning.hello_timeout_ms = 2000;
@@ -39,7 +39,7 @@ Options OptionsOf(NodeId node) {
 
 // Runs node 3, which sends appends to node 1 at `address`.
 [[noreturn]] void SendUntilKilled(const char* address) {
-  RecordingRaft raft;
+  TestedLinkRaft raft;
   auto node = *Transport::Create(OptionsOf(3), &raft);
   if (!node->AddPeer(1, {address}).ok() || !node->Start().ok()) _exit(1);
   for (uint64_t i = 0;; ++i) {
@@ -73,7 +73,8 @@ class BadInputTest : public ::testing::Test {
     EXPECT_TRUE(
         raft_b_.WaitFor([&](const Recorded& seen) { return seen.messages.size() == before + 1; }));
     for (const PeerStatus& peer : a_->Describe().peers) {
-      EXPECT_TRUE(peer.node != 2 || peer.connects == 1) << "the correct peer was disconnected";
+      EXPECT_TRUE(peer.node != 2 || peer.connects == LinksOfStream())
+          << "the correct peer was disconnected";
     }
   }
 
@@ -96,7 +97,7 @@ class BadInputTest : public ::testing::Test {
   // Starts a node with `options` that connects to node 1 as if it were node `believed`. Expects
   // that it is refused for `reason`.
   void ExpectNodeRefused(const Options& options, NodeId believed, CloseReason reason) {
-    RecordingRaft raft;
+    TestedLinkRaft raft;
     auto node = *Transport::Create(options, &raft);
     ASSERT_TRUE(node->AddPeer(believed, {a_->listen_address()}).ok());
     ASSERT_TRUE(node->Start().ok());
@@ -110,12 +111,13 @@ class BadInputTest : public ::testing::Test {
 
   static std::string HelloTo1(const std::function<void(Hello*)>& change) {
     Hello hello = RawHello(3, 1, 4711);
+    hello.features |= kFeatureRdmaOnly;
     change(&hello);
     return FramesMessage({RawControlFrame(FrameType::kHello, EncodeHello(hello))});
   }
 
-  RecordingRaft raft_a_;
-  RecordingRaft raft_b_;
+  TestedLinkRaft raft_a_;
+  TestedLinkRaft raft_b_;
   std::unique_ptr<Transport> a_;
   std::unique_ptr<Transport> b_;
 };
@@ -142,7 +144,9 @@ TEST_F(BadInputTest, FirstFrameOverLimitIsRefused) {
 TEST_F(BadInputTest, FrameOverLimitIsRefused) {
   // The HELLO of an unknown node could be refused before the second frame has arrived.
   ASSERT_TRUE(a_->AddPeer(3, {"127.0.0.1:1"}).ok());
-  const std::string hello = RawControlFrame(FrameType::kHello, EncodeHello(RawHello(3, 1, 4711)));
+  Hello fields = RawHello(3, 1, 4711);
+  fields.features |= kFeatureRdmaOnly;
+  const std::string hello = RawControlFrame(FrameType::kHello, EncodeHello(fields));
   ExpectRefused(CloseReason::kFrameTooLarge, FramesMessage({hello, std::string(200 * 1024, 'f')}));
 }
 

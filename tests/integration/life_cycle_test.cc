@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "absl/time/clock.h"
-#include "tests/support/recording_raft.h"
+#include "tests/integration/tested_link.h"
 #include "tests/support/test_messages.h"
 #include "tests/support/wait_until.h"
 #include "transport/transport.h"
@@ -20,7 +20,7 @@ namespace hawser {
 namespace {
 
 Options OptionsOf(NodeId node) {
-  Options options;
+  Options options = OnlyTestedLink();
   options.node_id = node;
   options.cluster_id = "test";
   return options;
@@ -46,8 +46,8 @@ class LifeCycleTest : public ::testing::Test {
     ASSERT_TRUE(raft_b_.WaitFor(is_up));
   }
 
-  RecordingRaft raft_a_;
-  RecordingRaft raft_b_;
+  TestedLinkRaft raft_a_;
+  TestedLinkRaft raft_b_;
   std::unique_ptr<Transport> a_;
   std::unique_ptr<Transport> b_;
 };

@@ -1,4 +1,4 @@
-// Tests two transports over real verbs: message and slot sizes, MACs, switching links, and leases.
+// Tests two transports over real verbs: packets, slot sizes, registered memory, and descriptors.
 
 #include <gtest/gtest.h>
 
@@ -51,23 +51,6 @@ class RdmaPairTest : public RdmaFixture {
   RecordingRaft raft_b_;
   uint64_t sent_ = 0;
 };
-
-TEST_F(RdmaPairTest, MessagesOfAllSizesArriveInOrder) {
-  Open();
-  SendAppends(6000, {64, 0, 300, 5000, 64, 1, 8192, 200});
-  ExpectAllInOrder();
-  const PeerStatus status = OnlyPeer(a_.get());
-  EXPECT_EQ(status.link, LinkKind::kRdma);
-  EXPECT_TRUE(status.ledger.Balanced());
-  EXPECT_EQ(status.disconnects, 0u);
-}
-
-TEST_F(RdmaPairTest, EntriesLargerThanSlotArrive) {
-  Open();
-  SendAppends(15, {3000000, 64, 65536});
-  ExpectAllInOrder();
-  EXPECT_EQ(raft_b_.Seen().messages[0].data[0].size(), 3000000u);
-}
 
 TEST_F(RdmaPairTest, MessagesArriveWithMac) {
   Options first = OptionsOf(1);
@@ -141,44 +124,6 @@ TEST_F(RdmaPairTest, NodesWithDifferentSlotSizesCommunicate) {
   Open(first, second);
   SendAppends(200, {64, 5000, 60000, 100000});
   ExpectAllInOrder();
-}
-
-TEST_F(RdmaPairTest, SwitchingUnderLoadLosesNothing) {
-  Open();
-  for (int i = 0; i < 6; ++i) {
-    const LinkKind kind = i % 2 == 0 ? LinkKind::kGrpc : LinkKind::kRdma;
-    ASSERT_TRUE(a_->PinLink(2, kind).ok());
-    ASSERT_TRUE(b_->PinLink(1, kind).ok());
-    SendAppends(500, {64, 2000});
-    ASSERT_TRUE(WaitUntil([&] { return On(kind); })) << i;
-  }
-  ExpectAllInOrder();
-  EXPECT_EQ(OnlyPeer(a_.get()).disconnects, 0u);
-}
-
-// If the handler keeps its leases, credit must stop the sender without an error.
-TEST_F(RdmaPairTest, HandlerThatKeepsLeasesStopsSender) {
-  Options second = OptionsOf(2);
-  second.leased_bytes_max = 1024 * 1024;
-  std::vector<Lease> leases;
-  raft_b_.on_message = [&](NodeId, GroupId, const MessageView&, Lease* lease) {
-    if (leases.size() < 2000) {
-      leases.push_back(std::move(*lease));
-    } else {
-      leases.clear();
-    }
-  };
-  Open(OptionsOf(1), second);
-  SendAppends(6000, {4000, 100});
-  const auto released = [&] { return OnlyPeer(b_.get()).leased_bytes; };
-  ASSERT_TRUE(WaitUntil([&] {
-    return raft_b_.WaitFor([&](const Recorded& seen) { return seen.messages.size() == sent_; },
-                           std::chrono::milliseconds(10)) ||
-           released() >= second.leased_bytes_max;
-  }));
-  EXPECT_EQ(OnlyPeer(a_.get()).disconnects, 0u);
-  b_->Stop(absl::ZeroDuration());
-  leases.clear();
 }
 
 TEST_F(RdmaPairTest, LargeMessagesArriveInBothDirections) {

@@ -1,10 +1,11 @@
-// Tests that the recordings of a real gRPC link contain exactly the messages that were sent, and
+// Tests that the recordings of a real link contain exactly the messages that were sent, and
 // that the codec's counters agree.
 
 #include <dirent.h>
 #include <gtest/gtest.h>
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <fstream>
 #include <iterator>
 #include <memory>
@@ -14,7 +15,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "codec/raftpb_wire.h"
-#include "tests/support/recording_raft.h"
+#include "tests/integration/tested_link.h"
 #include "tests/support/test_messages.h"
 #include "tests/support/wait_until.h"
 #include "tools/streamdump/message_line.h"
@@ -45,6 +46,7 @@ std::vector<std::string> FilesOf(const std::string& directory, absl::string_view
     files.emplace_back(std::istreambuf_iterator<char>(in), std::istreambuf_iterator<char>());
   }
   closedir(open);
+  std::sort(files.begin(), files.end());
   return files;
 }
 
@@ -82,7 +84,7 @@ struct Pair {
       options.checksums = checksums;
       options.compression = compression;
       options.record_directory = directories[i] = MakeDirectory(absl::StrCat(name, i + 1));
-      nodes[i] = *Transport::Create(options, &raft[i]);
+      nodes[i] = *Transport::Create(OnlyTestedLink(options), &raft[i]);
     }
   }
 
@@ -91,7 +93,7 @@ struct Pair {
     // Node 2 must know node 1 before node 1 connects. A refused connection would be recorded, too.
     ASSERT_TRUE(nodes[1]->AddPeer(1, {}).ok());
     ASSERT_TRUE(nodes[0]->AddPeer(2, {nodes[1]->listen_address()}).ok());
-    for (RecordingRaft& one : raft) {
+    for (TestedLinkRaft& one : raft) {
       ASSERT_TRUE(one.WaitFor([&](const Recorded& seen) { return seen.up.size() == 1; }));
     }
   }
@@ -102,7 +104,7 @@ struct Pair {
     for (auto& node : nodes) node.reset();
   }
 
-  RecordingRaft raft[2];
+  TestedLinkRaft raft[2];
   std::unique_ptr<Transport> nodes[2];
   std::string directories[2];
 };
@@ -217,14 +219,14 @@ TEST(RecordingIntegrationTest, FlippedBitIsDetectedWithChecksums) {
     ASSERT_EQ(pair.nodes[1]->Send(1, i % 2, TestMessage(MessageType::kAppResp, i)),
               SendResult::kAccepted);
   }
-  for (RecordingRaft& raft : pair.raft) {
+  for (TestedLinkRaft& raft : pair.raft) {
     ASSERT_TRUE(raft.WaitFor([&](const Recorded& seen) { return seen.messages.size() == 10; }));
   }
   pair.Stop();
   for (const char* direction : {".sent", ".received"}) {
     const std::vector<std::string> files = FilesOf(pair.directories[0], direction);
-    ASSERT_EQ(files.size(), 1u);
-    std::string file = files[0];
+    ASSERT_EQ(files.size(), LinksOfStream());
+    std::string file = MessagesOf({files[0]}).empty() ? files.back() : files[0];
     const std::vector<std::string> sent = MessagesOf(files);
     EXPECT_EQ(sent.size(), 10u);
     EXPECT_FALSE(RefusedUnchanged(file, sent));
@@ -237,7 +239,7 @@ TEST(RecordingIntegrationTest, FlippedBitIsDetectedWithChecksums) {
 }
 
 TEST(RecordingIntegrationTest, MissingDirectoryIsRefused) {
-  RecordingRaft raft;
+  TestedLinkRaft raft;
   Options options;
   options.node_id = 1;
   options.cluster_id = "test";

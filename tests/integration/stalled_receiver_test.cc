@@ -1,4 +1,4 @@
-// Runs StalledReceiver over real gRPC on loopback. HAWSER_STALL_SECONDS sets the duration of the
+// Runs StalledReceiver on the tested link. HAWSER_STALL_SECONDS sets the duration of the
 // stall.
 
 #include "tests/integration/stalled_receiver.h"
@@ -7,6 +7,7 @@
 
 #include <memory>
 
+#include "tests/integration/tested_link.h"
 #include "tests/support/wait_until.h"
 #include "transport/transport.h"
 
@@ -15,12 +16,11 @@ namespace {
 
 void RunWith(Stall how) {
   StalledReceiver stalled(how);
-  Options options[2];
+  Options options[] = {OnlyTestedLink(), OnlyTestedLink()};
   for (NodeId node : {1, 2}) {
     Options& side = options[node - 1];
     side.node_id = node;
     side.cluster_id = "test";
-    side.link_policy = LinkPolicy::kGrpc;
     side.peer_silent_ms = 5000;
     stalled.Limit(&side);
   }
@@ -30,10 +30,7 @@ void RunWith(Stall how) {
   ASSERT_TRUE(b->AddPeer(1, {}).ok());
   ASSERT_TRUE(a->Start().ok());
   ASSERT_TRUE(b->Start().ok());
-  ASSERT_TRUE(WaitUntil([&] {
-    const TransportStatus status = a->Describe();
-    return !status.peers.empty() && status.peers[0].state == PeerState::kUp;
-  }));
+  ASSERT_TRUE(WaitUntil([&] { return SendsOnTestedLink(a.get()); }));
   stalled.Run(a.get(), b.get());
 }
 

@@ -11,7 +11,7 @@
 #include <thread>
 #include <vector>
 
-#include "tests/support/recording_raft.h"
+#include "tests/integration/tested_link.h"
 #include "tests/support/test_messages.h"
 #include "transport/transport.h"
 
@@ -20,7 +20,7 @@ namespace hawser {
 inline constexpr int kThreads = 4;
 
 inline Options OptionsOf(NodeId node, LoopMode mode) {
-  Options options;
+  Options options = OnlyTestedLink();
   options.node_id = node;
   options.cluster_id = "test";
   options.loop_mode = mode;
@@ -65,8 +65,8 @@ class ThreadsTest : public ::testing::Test {
     }
   }
 
-  RecordingRaft raft_a_;
-  RecordingRaft raft_b_;
+  TestedLinkRaft raft_a_;
+  TestedLinkRaft raft_b_;
   HoldCounter holds_;
   std::unique_ptr<Transport> a_;
   std::unique_ptr<Transport> b_;

@@ -137,6 +137,8 @@ TEST_F(ThreadsTest, StopWhileOthersSendAccountsForAllMessages) {
 
 TEST_F(ThreadsTest, StopFromSeveralThreadsReturns) {
   Open(LoopMode::kThread);
+  // On gRPC, the calls also race with the first connection.
+  ASSERT_TRUE(!OnCard() || raft_a_.WaitFor([](const Recorded& seen) { return !seen.up.empty(); }));
   RunThreads(kThreads, [&](int thread) {
     if (thread == 0) SendAll(a_.get(), 0, 1000, &holds_);
     a_->Stop(absl::Milliseconds(10));

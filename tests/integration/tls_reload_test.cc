@@ -7,7 +7,7 @@
 #include <string>
 #include <thread>
 
-#include "tests/support/recording_raft.h"
+#include "tests/integration/tested_link.h"
 #include "tests/support/test_certificates.h"
 #include "tests/support/test_messages.h"
 #include "tests/support/wait_until.h"
@@ -30,7 +30,7 @@ struct Node {
     options.tuning.tls_reload_ms = 10;
     options.tuning.tls_renew_ms = renew_ms;
     Replace(set);
-    transport = *Transport::Create(options, &raft);
+    transport = *Transport::Create(OnlyTestedLink(options), &raft);
   }
 
   void Replace(const CertificateSet& set) {
@@ -41,7 +41,7 @@ struct Node {
 
   const NodeId id;
   Options options;
-  RecordingRaft raft;
+  TestedLinkRaft raft;
   std::unique_ptr<Transport> transport;
 };
 
@@ -110,7 +110,8 @@ TEST(TlsReloadTest, RenewedStreamLosesNoMessage) {
     ASSERT_TRUE(WaitUntil([&] {
       send(0);
       send(1);
-      return a.Peer().connects > before && a.Peer().disconnects == a.Peer().connects - 1;
+      return a.Peer().connects > before &&
+             a.Peer().disconnects == a.Peer().connects - LinksOfStream();
     }));
   }
   const auto arrived = [](Node* node, uint64_t count) {
@@ -138,14 +139,14 @@ TEST(TlsReloadTest, StreamIsClosedWhenNewCaDoesNotTrustPeer) {
   Connect(&a, &b);
   a.Replace(new_ca.IssueNode(1));
   const auto start = std::chrono::steady_clock::now();
-  ASSERT_TRUE(WaitUntil([&] { return a.Peer().disconnects == 1; }));
+  ASSERT_TRUE(WaitUntil([&] { return a.Peer().disconnects == LinksOfStream(); }));
   // The limit is tls_renew_ms and a few checks of the files, with a margin for busy machines.
   EXPECT_LT(std::chrono::steady_clock::now() - start, std::chrono::seconds(5));
   ASSERT_TRUE(WaitUntil([&] { return a.Peer().reason == CloseReason::kUnauthenticated; }));
-  EXPECT_EQ(a.Peer().connects, 1u);
+  EXPECT_EQ(a.Peer().connects, LinksOfStream());
   // The stream reconnects when the other node has a certificate of the new CA, too.
   b.Replace(new_ca.IssueNode(2));
-  ExpectStream(&a, &b, 2);
+  ExpectStream(&a, &b, 2 * LinksOfStream());
 }
 
 TEST(TlsReloadTest, InvalidNewCertificateIsIgnored) {
@@ -157,7 +158,7 @@ TEST(TlsReloadTest, InvalidNewCertificateIsIgnored) {
   // Waits longer than the renewal with a valid certificate takes.
   const auto until = std::chrono::steady_clock::now() + std::chrono::milliseconds(2500);
   while (std::chrono::steady_clock::now() < until) {
-    ASSERT_EQ(a.Peer().connects, 1u);
+    ASSERT_EQ(a.Peer().connects, LinksOfStream());
     std::this_thread::sleep_for(std::chrono::milliseconds(20));
   }
   ExpectStream(&a, &b, 1);
@@ -165,7 +166,7 @@ TEST(TlsReloadTest, InvalidNewCertificateIsIgnored) {
 
 TEST(TlsReloadTest, CreateRefusesInvalidFiles) {
   const TestCa ca;
-  RecordingRaft raft;
+  TestedLinkRaft raft;
   Options options;
   options.node_id = 1;
   options.cluster_id = "test";

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
+#include "tests/integration/tested_link.h"
 #include "tests/support/raw_grpc.h"
-#include "tests/support/recording_raft.h"
 #include "tests/support/test_certificates.h"
 #include "tests/support/test_messages.h"
 #include "tests/support/wait_until.h"
@@ -54,7 +54,7 @@ class TlsTest : public ::testing::Test {
     options.peer_silent_ms = 10000;
     options.tuning.tls_reload_ms = 20;
     WriteCertificates(set, "node" + std::to_string(node), &options);
-    return options;
+    return OnlyTestedLink(options);
   }
 
   static std::string Dialed(const Transport& node) {
@@ -78,7 +78,7 @@ class TlsTest : public ::testing::Test {
     ASSERT_EQ(a_->Send(2, 0, TestAppend(77).view()), SendResult::kAccepted);
     EXPECT_TRUE(
         raft_b_.WaitFor([&](const Recorded& seen) { return seen.messages.size() == before + 1; }));
-    EXPECT_EQ(PeerOf(2).connects, 1u) << "the correct peer was disconnected";
+    EXPECT_EQ(PeerOf(2).connects, LinksOfStream()) << "the correct peer was disconnected";
   }
 
   PeerStatus PeerOf(NodeId node) {
@@ -95,8 +95,9 @@ class TlsTest : public ::testing::Test {
   CloseReason SayHello(const CertificateSet& set, NodeId node) {
     RawGrpcClient client(Dialed(*a_), kStreamMethod, ClientWith(set));
     if (!client.Start()) return CloseReason::kLinkError;
-    client.Write(
-        FramesMessage({RawControlFrame(FrameType::kHello, EncodeHello(RawHello(node, 1, 4711)))}));
+    Hello hello = RawHello(node, 1, 4711);
+    hello.features |= kFeatureRdmaOnly;
+    client.Write(FramesMessage({RawControlFrame(FrameType::kHello, EncodeHello(hello))}));
     return client.ReadGoaway();
   }
 
@@ -117,8 +118,8 @@ class TlsTest : public ::testing::Test {
   }
 
   const TestCa ca_;
-  RecordingRaft raft_a_;
-  RecordingRaft raft_b_;
+  TestedLinkRaft raft_a_;
+  TestedLinkRaft raft_b_;
   std::unique_ptr<Transport> a_;
   std::unique_ptr<Transport> b_;
 };

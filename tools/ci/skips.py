@@ -39,6 +39,7 @@ ALLOWED = (
     Skip("?san", "//tests/transport[/:]*", "sanitizers *"),
     Skip("?san", "//tests/transport:paused_sender_test *",
          "a paused thread can hold locks of a sanitizer"),
+    Skip("asan", "//tests/integration:admin_http*", "this sanitizer needs descriptors"),
 
     # Other compilers and processors need other instructions.
     Skip("tests", "//tests/costs:costs_test *", "no table of costs for *"),

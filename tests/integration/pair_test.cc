@@ -1,4 +1,4 @@
-// Tests two transports in one process, over real gRPC on loopback.
+// Tests two transports in one process.
 
 #include <gtest/gtest.h>
 
@@ -7,14 +7,14 @@
 #include <thread>
 #include <vector>
 
-#include "tests/support/recording_raft.h"
+#include "tests/integration/tested_link.h"
 #include "transport/transport.h"
 
 namespace hawser {
 namespace {
 
 Options OptionsOf(NodeId node) {
-  Options options;
+  Options options = OnlyTestedLink();
   options.node_id = node;
   options.cluster_id = "test";
   options.peer_silent_ms = 10000;
@@ -35,7 +35,7 @@ MessageView Append(uint64_t index, const EntryView* entry) {
 }
 
 // Runs node 1 and node 2 and connects them.
-class GrpcPairTest : public ::testing::Test {
+class PairTest : public ::testing::Test {
  protected:
   void Open(const Options& first, const Options& second) {
     a_ = *Transport::Create(first, &raft_a_);
@@ -49,13 +49,13 @@ class GrpcPairTest : public ::testing::Test {
   }
   void Open() { Open(OptionsOf(1), OptionsOf(2)); }
 
-  RecordingRaft raft_a_;
-  RecordingRaft raft_b_;
+  TestedLinkRaft raft_a_;
+  TestedLinkRaft raft_b_;
   std::unique_ptr<Transport> a_;
   std::unique_ptr<Transport> b_;
 };
 
-TEST_F(GrpcPairTest, MessageIsAcknowledgedWithoutFurtherTraffic) {
+TEST_F(PairTest, MessageIsAcknowledgedWithoutFurtherTraffic) {
   Open();
   EntryView entry;
   entry.term = 7;
@@ -83,24 +83,29 @@ TEST_F(GrpcPairTest, MessageIsAcknowledgedWithoutFurtherTraffic) {
   EXPECT_TRUE(ledger.Balanced());
 }
 
-TEST_F(GrpcPairTest, TenThousandMessagesArriveInOrder) {
+TEST_F(PairTest, TenThousandMessagesArriveInOrder) {
   Open();
   constexpr int kMessages = 10000;
-  const std::string payload(300, 'x');
+  constexpr size_t kSizes[] = {64, 0, 300, 5000, 64, 1, 8192, 200};
+  const std::string payload(8192, 'x');
   for (int i = 0; i < kMessages; ++i) {
     EntryView entry;
     entry.term = 7;
     entry.index = i + 1;
-    entry.data = payload;
+    entry.data = absl::string_view(payload).substr(0, kSizes[i % 8]);
     ASSERT_EQ(a_->Send(2, 0, Append(i, &entry)), SendResult::kAccepted) << i;
   }
   ASSERT_TRUE(
       raft_b_.WaitFor([&](const Recorded& seen) { return seen.messages.size() == kMessages; }));
   const Recorded seen = raft_b_.Seen();
-  for (int i = 0; i < kMessages; ++i) ASSERT_EQ(seen.messages[i].index, uint64_t(i));
+  for (int i = 0; i < kMessages; ++i) {
+    ASSERT_EQ(seen.messages[i].index, uint64_t(i));
+    ASSERT_EQ(seen.messages[i].data[0].size(), kSizes[i % 8]);
+  }
+  EXPECT_EQ(a_->Describe().peers[0].disconnects, 0u);
 }
 
-TEST_F(GrpcPairTest, MessageLargerThanFrameArrives) {
+TEST_F(PairTest, MessageLargerThanFrameArrives) {
   Open();
   std::string payload(3000000, 'x');
   for (size_t i = 0; i < payload.size(); ++i) payload[i] = static_cast<char>(i * 31 >> 3);
@@ -113,7 +118,7 @@ TEST_F(GrpcPairTest, MessageLargerThanFrameArrives) {
   EXPECT_EQ(raft_b_.Seen().messages[0].data[0], payload);
 }
 
-TEST_F(GrpcPairTest, BothNodesSendOverOneStream) {
+TEST_F(PairTest, BothNodesSendOverOneStream) {
   Open();
   MessageView vote;
   vote.type = MessageType::kVote;
@@ -122,7 +127,7 @@ TEST_F(GrpcPairTest, BothNodesSendOverOneStream) {
   ASSERT_EQ(a_->Send(2, 0, vote), SendResult::kAccepted);
   EXPECT_TRUE(raft_a_.WaitFor([&](const Recorded& seen) { return seen.messages.size() == 1; }));
   EXPECT_TRUE(raft_b_.WaitFor([&](const Recorded& seen) { return seen.messages.size() == 1; }));
-  EXPECT_EQ(a_->Describe().peers[0].connects, 1u);
+  EXPECT_EQ(a_->Describe().peers[0].connects, LinksOfStream());
 }
 
 }  // namespace
