@@ -48,15 +48,22 @@ _INSTRUCTION_TESTS = ("//tests/codec:codec_instructions_test", *(
     for name in ("entry_cost", "instructions", "security_cost")))
 # Reads only the source tree.
 _CODE_BLOCKS_TEST = "//tests/packaging:code_blocks_test"
+# The tests of the transport that need the most time to compile and to run.
+_SIMULATED = _below("tests/transport/calls", "tests/transport/link/rdma", "tests/transport/peer",
+                    "tests/transport/transfers")
+_WITH_SOCKETS = _below("tests/transport/link/grpc")
 
 PARTS = (
-    Part("core", "the transport, the codec and the simulation",
-         _below("base", "build_defs", "codec", "raftpb", "third_party", "transport", "tests/base",
-                "tests/codec", "tests/fuzz", "tests/golden", "tests/sim", "tests/support",
-                "tests/transport"),
-         without=(_ARM64_TEST, *_INSTRUCTION_TESTS)),
-    Part("integration", "nodes with real sockets, TLS, proxies and other gRPC implementations",
-         _below("tools/streamdump", "tests/integration", "tests/tools/streamdump")),
+    Part("core", "the codec, the transport, RDMA with its fallback to gRPC, and the admin service",
+         (*_below("base", "build_defs", "codec", "raftpb", "third_party", "transport", "tests/base",
+                  "tests/codec", "tests/fuzz", "tests/golden", "tests/transport"),
+          "//tests/integration:fallback_card_test"),
+         without=(_ARM64_TEST, *_INSTRUCTION_TESTS, *_SIMULATED, *_WITH_SOCKETS)),
+    Part("simulation", "clusters, peers, calls and transfers on simulated networks and NICs",
+         (*_below("tests/sim", "tests/support"), *_SIMULATED), without=_INSTRUCTION_TESTS),
+    Part("integration", "nodes on gRPC and on the emulated card, TLS, proxies and other gRPC peers",
+         (*_below("tools/streamdump", "tests/integration", "tests/tools/streamdump"),
+          *_WITH_SOCKETS)),
     Part("admin", "the admin server, hawserctl, the status page and Prometheus",
          _below("admin", "tools/flags", "tools/hawserctl", "tests/admin", "tests/operating",
                 "tests/tools/flags", "tests/tools/hawserctl")),
