@@ -160,13 +160,13 @@ TEST_F(AdminTest, CallsAndEndpointsAreShown) {
   for (int i = 0; i < 3; ++i) pair_.b->Call(1, "echo", "hello", deadline, [](CallResult) {});
   pair_.a->Call(2, "echo", "hello", deadline, [](CallResult) {});
   pair_.a->Call(2, "missing", "hello", deadline, [](CallResult) {});
+  // The admin server's own calls to node 2 also wait now and then.
   ASSERT_TRUE(StreamBecomes([](const admin::Stream& stream) {
     return stream.calls().done_size() == 2 && stream.calls().received() == 3 &&
-           stream.calls().served() == 0;
+           stream.calls().served() == 0 && stream.calls().waiting() == 0;
   }));
   EXPECT_EQ(stream_.calls().done(0).reason(), "ok");
   EXPECT_EQ(stream_.calls().done(1).reason(), "unknown_endpoint");
-  EXPECT_EQ(stream_.calls().waiting(), 0u);
   admin::StreamList list;
   ASSERT_TRUE(stub_->ListStreams(AdminPair::Context().get(), {}, &list).ok());
   ASSERT_EQ(list.node().endpoints_size(), 1);

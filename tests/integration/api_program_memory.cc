@@ -46,8 +46,9 @@ absl::string_view TestContent(uint64_t number, size_t bytes) {
 
 void ExpectTestContent(const MessageView& append) {
   std::string payload;
-  for (const EntryView& entry : append.entries)
+  for (const EntryView& entry : append.entries) {
     payload.append(entry.data.data(), entry.data.size());
+  }
   EXPECT_TRUE(payload == TestContent(append.log_term, append.commit)) << "a message has changed";
 }
 
