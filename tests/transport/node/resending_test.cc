@@ -64,9 +64,12 @@ TEST_F(ResendingTest, MessageOverThePeersLimitIsReportedInLaterTurnsWhileOtherGr
   EXPECT_TRUE(cluster_.RunUntil([&] { return b_->raft.MessageCount() == kRepetitions; }));
 }
 
-TEST_F(ResendingTest, PauseBetweenReportsOfOneMessageDelaysNoOtherGroup) {
+TEST_F(ResendingTest, PauseBetweenReportsOfOneGroupDelaysNoOtherGroup) {
   const TestAppend large(1, std::string(200000, 'x'));
-  send_ = [&] { a_->Send(2, /*group=*/0, large.view()); };
+  send_ = [&] {
+    a_->Send(2, /*group=*/0, large.view());
+    a_->Send(2, /*group=*/0, TestAppend(2).view());
+  };
   on_unreachable = [&] { Repeat(); };
   Repeat();
   cluster_.RunFor(100);
@@ -74,7 +77,7 @@ TEST_F(ResendingTest, PauseBetweenReportsOfOneMessageDelaysNoOtherGroup) {
   for (uint64_t index = 0; index < 10; ++index) {
     a_->Send(2, /*group=*/1, TestAppend(index).view());
     cluster_.RunFor(1);
-    EXPECT_EQ(a_->Describe(2).ledger.queued.messages, 1u);
+    EXPECT_EQ(a_->Describe(2).ledger.queued.messages, 2u);
   }
 }
 
