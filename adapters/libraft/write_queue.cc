@@ -3,6 +3,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include <cstdint>
 #include <utility>
 
 #include "absl/status/status.h"
@@ -113,7 +114,9 @@ void WriteQueue::Continue() {
 bool WriteQueue::LacksDescriptors() const {
 #ifdef HAWSER_LIBRAFT_0_22
   constexpr int kDescriptorsMin = 4;  // The old file, a writer, a new file, and the directory.
-  const size_t room = segment_kib_ == 0 ? 0 : disk_->capacity % segment_kib_ * 1024;
+  // The capacity counts up to three segments in 16 bits.
+  const bool knows_room = segment_kib_ != 0 && 3 * segment_kib_ <= UINT16_MAX;
+  const size_t room = knows_room ? disk_->capacity % segment_kib_ * 1024 : 0;
   // The capacity may not reflect the last append yet.
   size_t bytes = last_append_bytes_;
   for (const Write& write : waiting_) {
@@ -197,6 +200,11 @@ void WriteQueue::BeforeSleep() {
   if (std::exchange(snapshot_ended_, false)) snapshot_ = {};
   Continue();
   CheckLeftoverSegment();
+  // The clients that hold the descriptors may be waiting for these very writes.
+  constexpr raft_time kDescriptorsMs = 60000;
+  if (lacks_descriptors_ && waited_ms() >= kDescriptorsMs) {
+    on_failure_("cannot write the log: too many open files for a minute");
+  }
 }
 
 // If raft_uv 0.22 cannot create a segment or a snapshot, it silently tries again every 5 s.

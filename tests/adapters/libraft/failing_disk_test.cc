@@ -316,6 +316,22 @@ class StalledDiskTest : public FailingDiskTest {
     return node;
   }
 
+  // Returns a server that had no descriptor for its next segment until it logged `text`.
+  RaftNode* StartAndLackDescriptorsUntil(const std::string& text) {
+    RaftNode* const node = StartAlone();
+    Commit(node, 1, 2560 * kDiskKib);
+    AwaitSecondSegment(node);
+    SpeedUpClock(node);
+    rlimit usual = {};
+    EXPECT_EQ(getrlimit(RLIMIT_NOFILE, &usual), 0);
+    const rlimit none = {0, usual.rlim_max};
+    EXPECT_EQ(setrlimit(RLIMIT_NOFILE, &none), 0);
+    Propose(node, waiting_command_);
+    EXPECT_TRUE(AwaitLog(text));
+    EXPECT_EQ(setrlimit(RLIMIT_NOFILE, &usual), 0);
+    return node;
+  }
+
   static void SpeedUpClock(RaftNode* node) {
     static decltype(raft_io::time) usual;
     usual = DiskOf(node->io())->time;
@@ -340,18 +356,14 @@ TEST_F(StalledDiskTest, ServerGoesOnWhenThereIsRoomAgain) {
   ExpectRecovery(node);
 }
 
+TEST_F(StalledDiskTest, ServerLeavesAfterAMinuteWithoutDescriptors) {
+  RaftNode* const node = StartAndLackDescriptorsUntil("the disk has failed");
+  ExpectWithdrawn(node, "cannot write the log: too many open files for a minute");
+  ExpectRecovery(node);
+}
+
 TEST_F(StalledDiskTest, ServerWaitsForDescriptorsBeforeItEndsASegment) {
-  RaftNode* const node = StartAlone();
-  Commit(node, 1, 2560 * kDiskKib);
-  AwaitSecondSegment(node);
-  SpeedUpClock(node);
-  rlimit usual = {};
-  ASSERT_EQ(getrlimit(RLIMIT_NOFILE, &usual), 0);
-  const rlimit none = {0, usual.rlim_max};
-  ASSERT_EQ(setrlimit(RLIMIT_NOFILE, &none), 0);
-  Propose(node, waiting_command_);
-  EXPECT_TRUE(AwaitLog("writes are waiting for the disk"));
-  ASSERT_EQ(setrlimit(RLIMIT_NOFILE, &usual), 0);
+  RaftNode* const node = StartAndLackDescriptorsUntil("writes are waiting for the disk");
   ASSERT_STREQ(hawser_raft_io_failure(node->io()), nullptr);
   ASSERT_TRUE(loop_.RunUntil([&] { return results_ == std::vector<int>{0}; }));
   commands_.push_back(waiting_command_);
