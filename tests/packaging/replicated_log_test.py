@@ -96,7 +96,8 @@ class ReplicatedLogTest(unittest.TestCase):
         self.check_restarts("grpc")
 
     def test_restarted_followers_catch_up_over_the_emulated_card(self) -> None:
-        self.variables = {"LD_PRELOAD": CARD, "HAWSER_CARD": tempfile.mkdtemp(dir=self.scratch)}
+        self.variables = {"LD_PRELOAD": CARD, "HAWSER_CARD": tempfile.mkdtemp(dir=self.scratch),
+                          "HAWSER_CARD_STRICT": "1"}
         self.check_restarts("rdma")
 
     def test_line_above_the_limit_is_refused_and_stops_no_other(self) -> None:
