@@ -280,7 +280,15 @@ bool ApiProgram::ReachTestedLink() {
   const auto has_reached = [](const std::unique_ptr<ApiProgramNode>& node) {
     return node->connected() && SendsOnTestedLink(node->transport());
   };
-  return TurnUntil([&] { return has_reached(nodes_[0]) && has_reached(nodes_[1]); });
+  if (TurnUntil([&] { return has_reached(nodes_[0]) && has_reached(nodes_[1]); })) return true;
+  for (const auto& node : nodes_) {
+    const PeerStatus peer = node->transport()->Describe().peers.at(0);
+    ADD_FAILURE() << "node " << node->id() << " is " << PeerStateName(peer.state) << " on "
+                  << LinkKindName(peer.link) << ", reported " << node->connected() << "; "
+                  << LinkReasonText(peer.link_reason) << "; " << peer.reason_text << "; "
+                  << peer.rdma_text;
+  }
+  return false;
 }
 
 void ApiProgram::Settle() {

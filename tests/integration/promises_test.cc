@@ -133,7 +133,7 @@ TEST_P(PromisesTest, KeptMessagesStayIntactAndStopOnlyAppends) {
       return a_.transport->Send(2, 0, TestAppend(sent, DataOf(sent)).view());
     };
     while (sent < 2000 && send() == SendResult::kAccepted) ++sent;
-    return a_.Peer().waited_us[static_cast<int>(WaitReason::kCredit)] > 100'000;
+    return sent < 2000 && a_.Peer().waited_us[static_cast<int>(WaitReason::kCredit)] > 100'000;
   }));
   ExpectExchange(&a_, &b_);
   uint64_t next = 0;
@@ -144,7 +144,7 @@ TEST_P(PromisesTest, KeptMessagesStayIntactAndStopOnlyAppends) {
     }
     return next == sent;
   }));
-  EXPECT_GT(a_.Seen().writable, 0u);
+  EXPECT_TRUE(a_.WaitFor([](const Recorded& seen) { return seen.writable > 0; }));
   ExpectUndisturbed();
   b_.transport.reset();
 }

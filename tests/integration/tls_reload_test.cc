@@ -16,9 +16,13 @@
 namespace hawser {
 namespace {
 
+// On busy cores, an RDMA link needs more time than a handshake, because it allocates its slots.
+uint32_t HelloMs() { return OnCard() ? 1000 : 300; }
+
 // Runs a node whose certificate files can be replaced.
 struct Node {
-  Node(NodeId id, const CertificateSet& set, uint32_t renew_ms = 5000, uint32_t hello_ms = 300)
+  Node(NodeId id, const CertificateSet& set, uint32_t renew_ms = 5000,
+       uint32_t hello_ms = HelloMs())
       : id(id) {
     options.node_id = id;
     options.cluster_id = "test";
@@ -134,8 +138,8 @@ TEST(TlsReloadTest, RenewedStreamLosesNoMessage) {
 TEST(TlsReloadTest, StreamIsClosedWhenNewCaDoesNotTrustPeer) {
   const TestCa old_ca("old");
   const TestCa new_ca("new");
-  Node a(1, old_ca.IssueNode(1), 1000);
-  Node b(2, old_ca.IssueNode(2), 1000);
+  Node a(1, old_ca.IssueNode(1), 3 * HelloMs() + 100);
+  Node b(2, old_ca.IssueNode(2), 3 * HelloMs() + 100);
   Connect(&a, &b);
   a.Replace(new_ca.IssueNode(1));
   const auto start = std::chrono::steady_clock::now();

@@ -28,8 +28,8 @@ class TrustTest : public RelayedPairTest {
  protected:
   TrustTest() {
     for (PinnedNode* const node : {&a_, &b_}) {
-      node->options.tuning.hello_timeout_ms = 500;
-      node->options.tuning.tls_renew_ms = 1500;
+      node->options.tuning.hello_timeout_ms = 1000;
+      node->options.tuning.tls_renew_ms = 3000;
     }
   }
 
