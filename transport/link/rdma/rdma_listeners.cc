@@ -130,6 +130,8 @@ RdmaListeners::State RdmaListeners::Update(bool has_devices) {
                                : std::string(kNoRdmaDevice);
   EraseIf(&listeners_, [&](const Listener& listener) {
     if (IsCurrent(listener, addresses)) return false;
+    // An address is also missing if there was no descriptor with which to list it.
+    state_.complete = false;
     verbs_->DestroyId(listener.id);
     return true;
   });

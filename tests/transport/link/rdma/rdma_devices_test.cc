@@ -146,6 +146,20 @@ TEST_F(RdmaDevicesTest, AddressThatComesAndGoesIsLoggedOncePerChange) {
                          "info rdma: accepts connections at 10.0.0.1:7001"}));
 }
 
+// A process without descriptors cannot list the addresses of its host.
+TEST_F(RdmaDevicesTest, AddressThatIsMissingFromOneListIsFoundAgain) {
+  pair_.Open();
+  for (int seconds = 0; seconds < 6; ++seconds) {
+    ++nic_->stamp;
+    RunMs(seconds * 1000);
+    nic_->has_address = false;
+    RunMs(1100);
+    nic_->has_address = true;
+    RunMs(6000);
+    EXPECT_TRUE(pair_.a.Listens()) << seconds;
+  }
+}
+
 TEST_F(RdmaDevicesTest, AddressThatIsUsableLateIsFound) {
   nic_->bind_error = ENODEV;
   pair_.Open();
