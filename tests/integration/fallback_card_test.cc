@@ -96,5 +96,22 @@ TEST_F(FallbackTest, StreamFallsBackToGrpcAndReturnsToRdma) {
   }
 }
 
+TEST_F(FallbackTest, SwitchingUnderLoadLosesNothing) {
+  ASSERT_TRUE(raft_a_.WaitFor([](const Recorded& seen) { return !seen.up.empty(); }));
+  for (int i = 0; i < 7; ++i) {
+    const bool rdma = i % 2 == 0;
+    ASSERT_TRUE(a_->PinLink(2, rdma ? LinkKind::kRdma : LinkKind::kGrpc).ok());
+    for (int burst = 0; burst < 500; ++burst, ++sent_) {
+      ASSERT_EQ(a_->Send(2, 0, TestAppend(sent_, std::string(2000, 'x')).view()),
+                SendResult::kAccepted);
+    }
+    ASSERT_TRUE(Carries(rdma ? admin::LINK_RDMA : admin::LINK_GRPC)) << i;
+  }
+  ASSERT_TRUE(WaitUntil([&] { return raft_b_.MessageCount() == sent_; }));
+  EXPECT_EQ(raft_a_.Seen().unreachable, 0u);
+  uint64_t next = 0;
+  for (const ReceivedMessage& message : raft_b_.Seen().messages) ASSERT_EQ(message.index, next++);
+}
+
 }  // namespace
 }  // namespace hawser

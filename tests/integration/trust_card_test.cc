@@ -6,6 +6,8 @@
 #include <unistd.h>
 
 #include <atomic>
+#include <chrono>
+#include <cstdint>
 
 #include "absl/time/clock.h"
 #include "tests/integration/relayed_pair.h"
@@ -13,9 +15,12 @@
 namespace hawser {
 namespace {
 
-// Expects that the RDMA link ends, and that `node` then gets no message of `revoked`.
+constexpr uint32_t kRenewMs = 3000;
+
+// Expects that the RDMA link ends in time, and that `node` then gets no message of `revoked`.
 void ExpectRevoked(PinnedNode* node, PinnedNode* revoked) {
-  ASSERT_TRUE(node->WaitFor([](const Recorded& seen) { return !seen.downs.empty(); }));
+  const std::chrono::milliseconds limit(kRenewMs + 3000);  // With a margin for busy machines.
+  ASSERT_TRUE(node->WaitFor([](const Recorded& seen) { return !seen.downs.empty(); }, limit));
   const size_t before = node->MessageCount();
   revoked->transport->Send(revoked->other, 0, TestMessage(MessageType::kApp));
   EXPECT_TRUE(WaitUntil([&] { return !revoked->Peer().links[1].up; }));
@@ -29,7 +34,7 @@ class TrustTest : public RelayedPairTest {
   TrustTest() {
     for (PinnedNode* const node : {&a_, &b_}) {
       node->options.tuning.hello_timeout_ms = 1000;
-      node->options.tuning.tls_renew_ms = 3000;
+      node->options.tuning.tls_renew_ms = kRenewMs;
     }
   }
 
@@ -71,7 +76,7 @@ TEST_P(TrustTest, TrustedPeerKeepsRdmaThroughNewFiles) {
 TEST_P(TrustTest, RdmaOutlivesExpiredCertificateUntilNewFilesAreLoaded) {
   CertificateRequest brief;
   brief.uris = {"hawser://test/2"};
-  brief.valid_to_s = 3;
+  brief.valid_to_s = 5;
   b_.Install(ca_.Issue(brief));
   const absl::Time expired = absl::Now() + absl::Seconds(brief.valid_to_s);
   Connect();
@@ -79,6 +84,23 @@ TEST_P(TrustTest, RdmaOutlivesExpiredCertificateUntilNewFilesAreLoaded) {
   ExpectUndisturbed();
   a_.Install(ca_.IssueNode(1));
   ExpectRevoked(&a_, &b_);
+}
+
+TEST_P(TrustTest, ImpostorsAreRefusedAndLeaveRdmaAlone) {
+  Connect();
+  for (const bool has_other_cluster : {false, true}) {
+    PinnedNode impostor(1);
+    if (has_other_cluster) impostor.options.cluster_id = "other";
+    CertificateRequest request;
+    request.uris = {"hawser://" + impostor.options.cluster_id + "/1"};
+    CertificateSet set = has_other_cluster ? ca_.Issue(request) : TestCa("foreign").Issue(request);
+    if (!has_other_cluster) set.ca += ca_.pem();
+    WriteCertificates(set, "impostor", &impostor.options);
+    impostor.Start({b_.transport->listen_address()});
+    ASSERT_TRUE(WaitUntil([&] { return impostor.Logged("cannot connect over grpc") > 0; }));
+    EXPECT_TRUE(impostor.Seen().up.empty());
+    ExpectUndisturbed();
+  }
 }
 
 INSTANTIATE_TEST_SUITE_P(Tcp, TrustTest, ::testing::ValuesIn(TcpStates()), TcpStateName);
