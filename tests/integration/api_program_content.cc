@@ -129,7 +129,7 @@ void WorkQueue::RunNext(std::unique_lock<std::mutex>* lock) {
   lock->unlock();
   std::move(work)();
   lock->lock();
-  finished_.push_back(std::move(work));
+  finished_.push_back(std::move(work));  // NOLINT(bugprone-use-after-move)
 }
 
 std::unique_ptr<ContentReader> ReadOnExecutor(absl::string_view content, CallExecutor executor) {
