@@ -216,6 +216,11 @@ struct Transport::Impl {
     return parts;
   }
 
+  void Warn(absl::string_view text) const {
+    const LogScope log(options.node_id, &options.log_sink);
+    Log(LogLevel::kWarning, text);
+  }
+
   const Options options;
   PayloadPool payload_pool;
   absl::once_flag payload_pool_once;   // For the registration of its memory.
@@ -394,9 +399,7 @@ PayloadPool* Transport::payload_pool() {
     const absl::Status status = impl_->links.rdma->host_memory()->AddIfRoom(arena);
     // The pool can be used nevertheless: RDMA links copy unregistered memory.
     if (!status.ok()) {
-      const LogScope log(impl_->options.node_id, &impl_->options.log_sink);
-      Log(LogLevel::kWarning,
-          absl::StrCat("rdma: payload_pool is not registered: ", status.message()));
+      impl_->Warn(absl::StrCat("rdma: payload_pool is not registered: ", status.message()));
     }
   });
   return pool;
@@ -408,10 +411,8 @@ absl::StatusOr<std::unique_ptr<MemoryRegistration>> Transport::RegisterMemory(
   if (impl_->links.rdma == nullptr) return std::make_unique<Registration>(nullptr, 0);
   if (const absl::Status status = CheckPagesStay(memory); !status.ok()) {
     absl::call_once(impl_->copied_memory_once, [&] {
-      const LogScope log(impl_->options.node_id, &impl_->options.log_sink);
-      Log(LogLevel::kWarning,
-          absl::StrCat("rdma: payloads in memory of RegisterMemory are copied: ",
-                       status.message()));
+      impl_->Warn(absl::StrCat("rdma: payloads in memory of RegisterMemory are copied: ",
+                               status.message()));
     });
     return std::make_unique<Registration>(nullptr, 0);
   }

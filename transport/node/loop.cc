@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/base/attributes.h"
+#include "absl/base/optimization.h"
 #include "base/check.h"
 #include "transport/stream/turn.h"
 
@@ -147,7 +148,8 @@ void Loop::SendTogether(absl::FunctionRef<void()> send) {
 
 bool Loop::WriteDuringSleep(AdmissionControl* admission, Lane lane, GroupId group,
                             const MessageView& message, Hold hold) {
-  if (!admission->seems_idle() || HasMessages() || !loan_.TryBorrow()) return false;
+  if (!admission->seems_idle()) return false;
+  if (ABSL_PREDICT_FALSE(HasMessages() || !loan_.TryBorrow())) return false;
   const LogScope log = core_->turn()->MakeLogScope();
   // The message must not overtake those of the inbox.
   bool written = admission->open() && !InboxWaits() && admission->peer->IsIdle();

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/base/attributes.h"
+
 namespace hawser {
 
 void ArrayCheck::Lend(const MessageView& message,
@@ -32,7 +34,9 @@ void ArrayCheck::Lend(const MessageView& message,
   message_.context = kText;
 }
 
-void ArrayCheck::OnMessage(NodeId from, GroupId group, const MessageView& message, Lease lease) {
+// Unless this function is cold, the linker takes it for the likely handler of every message.
+ABSL_ATTRIBUTE_COLD void ArrayCheck::OnMessage(NodeId from, GroupId group,
+                                               const MessageView& message, Lease lease) {
   Lend(message,
        [&](const MessageView& lent) { handler_->OnMessage(from, group, lent, std::move(lease)); });
 }
