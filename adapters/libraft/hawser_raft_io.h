@@ -41,7 +41,7 @@
  * reason and closes its streams. Its open requests end with RAFT_LEADERSHIPLOST, and can still be
  * committed by the next leader. See hawser_raft_io_failure. With libraft 0.22, a server that cannot
  * create a segment or a snapshot stays in its cluster, and its writes wait. raft_close gives up
- * such a write when it has waited for 6 s.
+ * such a write when it has waited for 6 s. The server leaves if it lacks descriptors for a minute.
  *
  * Snapshots. The leader and the follower each hold a snapshot in memory once, in addition to what
  * raft_uv needs to compress it. A transfer ends only if it makes no progress for libraft's
