@@ -44,7 +44,9 @@ def full(member: Member) -> Iterator[None]:
 @contextmanager
 def failing_writes(member: Member) -> Iterator[None]:
     """Cuts or refuses the writes beyond an offset that only the member's data reaches."""
-    reported = max(path.stat().st_size for path in (member.log, *member.field_files[-1:]))
+    # A member that replays its log or catches up reports as many fields as any process before it.
+    reports = (member.log, *member.log.parent.glob("*.fields"))
+    reported = max(path.stat().st_size for path in reports)
     offset = (reported + REPORT_BYTES) // PAGE_BYTES * PAGE_BYTES
     usual, pid = resource.getrlimit(resource.RLIMIT_FSIZE), member.pid
     resource.prlimit(pid, resource.RLIMIT_FSIZE, (offset, usual[1]))
