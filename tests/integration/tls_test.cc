@@ -70,6 +70,7 @@ class TlsTest : public ::testing::Test {
     ASSERT_TRUE(a_->Start().ok());
     ASSERT_TRUE(b_->Start().ok());
     ASSERT_TRUE(raft_a_.WaitFor([&](const Recorded& seen) { return seen.up.size() == 1; }));
+    ASSERT_TRUE(raft_b_.WaitFor([&](const Recorded& seen) { return seen.up.size() == 1; }));
   }
 
   // Expects that the test did not affect the stream to the correct peer.
