@@ -22,7 +22,8 @@ uint64_t CodecCounters::Kind::RaftpbBytes() const {
   return static_cast<uint64_t>(std::max<int64_t>(0, static_cast<int64_t>(bytes) + saved));
 }
 
-void CodecCounters::Count(const MessageView& message, bool predicted, size_t bytes) {
+[[gnu::noinline]] void CodecCounters::Count(const MessageView& message, bool predicted,
+                                            size_t bytes) {
   Kind& kind = kinds[static_cast<size_t>(message.type)];
   kind.bytes += bytes;
   uint64_t& messages = predicted ? kind.predicted : kind.missed;

@@ -228,6 +228,9 @@ struct DecodedMessage {
   // True if the message is an append with one entry whose data is the only payload. Not set for all
   // such messages.
   bool is_single_entry = false;
+  // True if the message is a response to an append that has only an index. Not set for all such
+  // messages.
+  bool is_plain_response = false;
 };
 
 // Decodes the messages of one epoch, direction and lane.

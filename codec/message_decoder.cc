@@ -239,8 +239,9 @@ DecodeError MessageDecoder::DecodeRecord(uint8_t tag, uint32_t page, absl::strin
   return DecodeError::kNone;
 }
 
-DecodeError MessageDecoder::DecodeAny(absl::string_view bytes, DecodedMessage* out) {
-  out->is_single_entry = false;
+[[gnu::noinline]] DecodeError MessageDecoder::DecodeAny(absl::string_view bytes,
+                                                        DecodedMessage* out) {
+  out->is_single_entry = out->is_plain_response = false;
   if (bytes.empty()) return DecodeError::kTruncated;
   uint8_t tag = static_cast<uint8_t>(bytes[0]);
   if (!IsSealedTag(tag)) return DecodeError::kBadTag;

@@ -27,6 +27,7 @@ inline void FillOne(const SlotState& slot, uint64_t commit, absl::string_view da
     FillPredicted(slot, message);
     message->type = MessageType::kApp;
     out->is_single_entry = true;
+    out->is_plain_response = false;
   }
   message->zero_fields = slot.zero_fields;
   message->to = slot.to;
@@ -113,9 +114,8 @@ ABSL_ATTRIBUTE_NOINLINE DecodeError MessageDecoder::DecodeOneNamed(uint64_t word
 }
 
 // Decodes a response to an append without flags. `word` contains its three bytes.
-ABSL_ATTRIBUTE_NOINLINE DecodeError MessageDecoder::DecodeResponse(uint32_t word,
-                                                                   absl::string_view bytes,
-                                                                   DecodedMessage* out) {
+DecodeError MessageDecoder::DecodeResponse(uint32_t word, absl::string_view bytes,
+                                           DecodedMessage* out) {
   constexpr size_t kBytes = 3;
   SlotState& slot = *current_;
   const uint64_t fields = word & 0xffff;
@@ -128,9 +128,16 @@ ABSL_ATTRIBUTE_NOINLINE DecodeError MessageDecoder::DecodeResponse(uint32_t word
   slot.index += static_cast<uint64_t>(int64_t{static_cast<int8_t>(fields >> 8)});
   slot.last_count = 0;
   slot.rejected = false;
-  FillPredicted(slot, &out->message);
-  out->is_single_entry = false;
-  out->message.type = MessageType::kAppResp;
+  if (ABSL_PREDICT_FALSE(!out->is_plain_response)) {
+    FillPredicted(slot, &out->message);
+    out->message.type = MessageType::kAppResp;
+    out->is_single_entry = false;
+    out->is_plain_response = true;
+  }
+  out->message.zero_fields = slot.zero_fields;
+  out->message.to = slot.to;
+  out->message.from = slot.from;
+  out->message.term = slot.term;
   out->message.index = slot.index;
   out->group = slot.group;
   out->bytes = kBytes;
@@ -152,9 +159,8 @@ ABSL_ATTRIBUTE_NOINLINE DecodeError MessageDecoder::DecodeOneRare(uint64_t word,
 }
 
 // Decodes an append of one entry whose commit index is not as predicted.
-ABSL_ATTRIBUTE_NOINLINE DecodeError MessageDecoder::DecodeOneWithDelta(uint64_t word,
-                                                                       absl::string_view bytes,
-                                                                       DecodedMessage* out) {
+DecodeError MessageDecoder::DecodeOneWithDelta(uint64_t word, absl::string_view bytes,
+                                               DecodedMessage* out) {
   return DecodeOne<false, false, false>(word, current_, current_slot_, bytes, out);
 }
 

@@ -196,8 +196,7 @@ ABSL_ATTRIBUTE_NOINLINE size_t MessageEncoder::EncodeOneWide(const MessageView& 
 
 // Encodes a response to an append that is as predicted, and whose index differs by less than 128
 // from the last one. Otherwise returns 0.
-ABSL_ATTRIBUTE_HOT ABSL_ATTRIBUTE_NOINLINE size_t
-MessageEncoder::EncodeResponse(const MessageView& message, char* out, size_t capacity) {
+size_t MessageEncoder::EncodeResponse(const MessageView& message, char* out, size_t capacity) {
   constexpr size_t kBytes = 3;
   SlotState& slot = *current_;
   const uint64_t delta = message.index - slot.index;

@@ -31,7 +31,9 @@ struct FrameBuffer {
 inline constexpr size_t kOpenFramesMax = 4;
 
 // The maximum number of segments of a frame that a link sends without copying them.
-inline constexpr size_t kGatherSegmentsMax = 3;
+inline constexpr size_t kGatherSegmentsMax = 64;
+// The lower maximum of an RDMA link, each of whose work requests has room for this many.
+inline constexpr size_t kRdmaGatherSegmentsMax = 3;
 
 // Memory of the application that a link sends without copying it.
 struct GatherSegment {

@@ -45,10 +45,11 @@ class Loop final : public LoopThread, public LinkAcceptor {
     thread_id_.store(0);
     if (waiter_.load() != Waiter::kNone) NotifyWaiter();
   }
-  // Like TryEnter, for a thread that uses the Core outside of a turn.
-  bool TryEnterBetweenTurns() {
+  // Like TryEnter, for a thread that uses the Core outside of a turn. With `shares_time`, a message
+  // that joins unsent ones gets their time, as it would inside a turn.
+  bool TryEnterBetweenTurns(bool shares_time) {
     if (!TryEnter()) return false;
-    core_->turn()->set_now(clock_->NowNs());
+    if (!shares_time || !unsent_) core_->turn()->set_now(clock_->NowNs());
     return true;
   }
 

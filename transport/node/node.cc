@@ -245,18 +245,20 @@ ABSL_ATTRIBUTE_NOINLINE SendResult Node::SendFromOutside(NodeId node, GroupId gr
                                                          const MessageView& message, Hold hold) {
   Visit visit(this);
   if (state_.load() != State::kRunning) return SendResult::kStopped;
-  return !IsSlowToCopy(message, hold) && visit.TryEnterLoop()
+  return !IsSlowToCopy(message, hold) && visit.TryEnterLoop(/*shares_time=*/true)
              ? SendHere(node, group, message, hold)
              : SendFromOtherThread(node, group, message, hold);
 }
 
-ABSL_ATTRIBUTE_HOT SendResult Node::SendHere(NodeId node, GroupId group, const MessageView& message,
-                                             Hold hold) {
+// In a unit as large as the library, the compiler stops inlining even the smallest functions.
+[[gnu::flatten]] ABSL_ATTRIBUTE_HOT SendResult Node::SendHere(NodeId node, GroupId group,
+                                                              const MessageView& message,
+                                                              Hold hold) {
   AdmissionControl* const admission = directory_.Find(node);
   // The message must not overtake those of other threads.
   const bool direct = admission != nullptr && admission->open() && !loop_.InboxWaits() &&
                       state_.load(std::memory_order_relaxed) == State::kRunning;
-  return direct && admission->peer->SendPredicted(group, message, hold)
+  return ABSL_PREDICT_TRUE(direct && admission->peer->SendPredicted(group, message, hold))
              ? OnSent()
              : SendChecked(node, group, message, hold, direct ? Way::kDirect : Way::kQueue);
 }

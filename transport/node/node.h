@@ -164,11 +164,13 @@ class Node final {
     bool OnLoop() { return node_->loop_.OnLoopThread() || TryEnterLoop(); }
     // Makes the calling thread, which is not the loop thread, the loop thread if that is possible,
     // and no turn is overdue.
-    bool TryEnterLoop() { return !node_->loop_.IsTurnOverdue() && TryEnterBeforeTurn(); }
+    bool TryEnterLoop(bool shares_time = false) {
+      return !node_->loop_.IsTurnOverdue() && TryEnterBeforeTurn(shares_time);
+    }
     // Like TryEnterLoop, for rare work that must not depend on the next turn.
-    bool TryEnterBeforeTurn() {
-      entered_ =
-          node_->options_.loop_mode == LoopMode::kPoll && node_->loop_.TryEnterBetweenTurns();
+    bool TryEnterBeforeTurn(bool shares_time = false) {
+      entered_ = node_->options_.loop_mode == LoopMode::kPoll &&
+                 node_->loop_.TryEnterBetweenTurns(shares_time);
       return entered_;
     }
 

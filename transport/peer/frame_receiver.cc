@@ -90,28 +90,31 @@ ABSL_ATTRIBUTE_ALWAYS_INLINE inline CloseReason FrameReceiver::Deliver(DecodedMe
   return DeliverPlain(*decoded, {1, PayloadBytes(decoded->message)}, buffer);
 }
 
-ABSL_ATTRIBUTE_ALWAYS_INLINE inline CloseReason FrameReceiver::DeliverOrCopy(
-    DecodedMessage* decoded, Lane lane, ReceiveBuffer* buffer, bool copy_all) {
+ABSL_ATTRIBUTE_NOINLINE CloseReason FrameReceiver::DeliverOrCopy(DecodedMessage* decoded, Lane lane,
+                                                                 ReceiveBuffer* buffer,
+                                                                 bool copy_all) {
   const bool copies = copy_all || decoders_[static_cast<int>(lane)].has_joined();
   return copies && PayloadBytes(decoded->message) != 0 ? DeliverCopy(*decoded, lane)
                                                        : Deliver(decoded, lane, buffer);
 }
 
-CloseReason FrameReceiver::ReceiveData(const FrameHeader& header, absl::string_view body,
-                                       ReceiveBuffer* buffer) {
+[[gnu::flatten]] ABSL_ATTRIBUTE_HOT CloseReason FrameReceiver::ReceiveData(
+    const FrameHeader& header, absl::string_view body, ReceiveBuffer* buffer) {
   const int lane = static_cast<int>(header.lane);
   if (joiners_[lane].busy()) return CloseReason::kBadFrame;
   MessageDecoder& decoder = decoders_[lane];
   const bool copy_all = header.lane != Lane::kUrgent && leases_->OverHalf();
   if (merge_runs_ && header.count > 1) return ReceiveRuns(header, body, buffer, copy_all);
   DecodedMessage& decoded = decoded_;
-  for (int i = 0; i < header.count; ++i) {
+  for (int left = header.count; left > 0; --left) {
     if (decoder.Decode(body, &decoded) != DecodeError::kNone) return CloseReason::kBadMessage;
     body.remove_prefix(decoded.bytes);
     const MessageView& message = decoded.message;
     CloseReason reason;
-    if (ABSL_PREDICT_TRUE(decoded.is_single_entry && !copy_all &&
-                          (message.zero_fields & kCallBit) == 0)) {
+    const bool is_call = (message.zero_fields & kCallBit) != 0;
+    if (decoded.is_plain_response && ABSL_PREDICT_TRUE(!is_call)) {
+      reason = DeliverPlain(decoded, {1, 0}, buffer);
+    } else if (ABSL_PREDICT_TRUE(decoded.is_single_entry && !copy_all && !is_call)) {
       reason = DeliverPlain(decoded, {1, message.entries[0].data.size()}, buffer);
     } else {
       reason = DeliverOrCopy(&decoded, header.lane, buffer, copy_all);

@@ -99,7 +99,7 @@ void Peer::Enqueue(QueuedMessage* message) {
   if (!links_.can_carry()) {
     turn_->WakeAt(std::min(NextDeadline(), turn_->now_ns() + kNoLinkCallNs));
   }
-  MarkDirty();
+  MarkBusy();
 }
 
 void Peer::SendResponse(QueuedMessage* response) {

@@ -78,7 +78,9 @@ class Peer {
   // Makes Pump run at the end of the turn, for messages, acknowledgements and credit. These concern
   // no other part of a stream that is settled.
   void MarkBusy() {
-    if (!std::exchange(dirty, true)) shared_->dirty.push_back(this);
+    if (ABSL_PREDICT_TRUE(dirty)) return;
+    dirty = true;
+    shared_->dirty.push_back(this);
   }
   // Makes Pump run at the end of the turn, for all parts of the stream.
   void MarkDirty() {

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <utility>
 
+#include "absl/base/optimization.h"
 #include "base/ring.h"
 #include "codec/message_view.h"
 #include "transport/memory/message_pool.h"
@@ -37,10 +38,12 @@ class InFlightLane {
   // Adds a message that ends in the next frame.
   void AddMessage(GroupId group, MessageType type, CallRole role, uint64_t payload_bytes,
                   uint64_t entries) {
-    if (open_.group != group || open_.type != type || open_.role != role) EndRun();
-    open_.group = group;
-    open_.type = type;
-    open_.role = role;
+    if (ABSL_PREDICT_FALSE(open_.group != group || open_.type != type || open_.role != role)) {
+      EndRun();
+      open_.group = group;
+      open_.type = type;
+      open_.role = role;
+    }
     open_.tally.Add(payload_bytes);
     open_.entries += entries;
   }
@@ -99,7 +102,7 @@ class InFlightLane {
  private:
   static constexpr size_t kKeptRuns = 256;
 
-  void PushOpen() {
+  [[gnu::noinline]] void PushOpen() {
     runs_tally_.Add(open_.tally);
     runs_.push_back(open_);
     open_ = InFlightMessages();

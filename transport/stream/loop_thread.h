@@ -81,7 +81,8 @@ class LoopThread {
   }
   // Records that the loop thread has queued a message, possibly outside of a turn.
   ABSL_ATTRIBUTE_HOT void set_unsent() {
-    if (!in_turn_ && !unsent_ && sleeps_on_fd_.load(std::memory_order_relaxed) &&
+    if (ABSL_PREDICT_TRUE(unsent_)) return;
+    if (!in_turn_ && sleeps_on_fd_.load(std::memory_order_relaxed) &&
         sleeping_.load(std::memory_order_relaxed)) {
       links_->Wake();
     }

@@ -22,7 +22,7 @@ bool MessageRun::IsMergeable(const MessageView& message) {
 bool MessageRun::Begin(const DecodedMessage& first) {
   if (!IsMergeable(first.message)) return false;
   merged_ = first;
-  merged_.is_single_entry = false;
+  merged_.is_single_entry = merged_.is_plain_response = false;
   entries_.clear();
   last_index_ = first.message.index;
   last_term_ = first.message.log_term;

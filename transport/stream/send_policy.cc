@@ -11,6 +11,7 @@ constexpr size_t kWindowBytesMin = 24 * 1024;
 constexpr size_t kPieceBytesMin = 8 * 1024;  // For frames, and for the unsent bytes.
 constexpr size_t kUnsentBytesMax = 2 * 1024 * 1024;
 constexpr size_t kFirstWriteBytesMax = 1024 * 1024;
+constexpr size_t kWriteBytesMax = 1024 * 1024;
 constexpr int64_t kFirstWritePathNsMax = 50 * kMs;
 constexpr int64_t kFrameNs = kMs / 4;
 // Any event loop can be this late.
@@ -62,7 +63,10 @@ void SendPolicy::OnPath(const Tcp& tcp, int64_t now_ns) {
     // lower TCP's window, and with it these limits.
     const int64_t burst_ns = tcp.round_trip_ns / 4;
     limits_.unsent_bytes = sent_in(std::max(burst_ns, gap_ns_));
-    limits_.write_bytes = std::min(2 * sent_in(burst_ns), SendLimits().write_bytes);
+    // Above 2 Gbit/s, a larger write delays a heartbeat by at most a millisecond.
+    const size_t write_bytes_max = std::clamp<size_t>(tcp.window_bytes * kMs / tcp.round_trip_ns,
+                                                      SendLimits().write_bytes, kWriteBytesMax);
+    limits_.write_bytes = std::min(2 * sent_in(burst_ns), write_bytes_max);
   }
   // Peers behind one uplink would get a large entry in alternating pieces, and all complete it
   // late. On a long path, TCP's restart after a pause would keep heartbeats behind such a write too

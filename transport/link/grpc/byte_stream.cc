@@ -23,7 +23,7 @@
 namespace hawser {
 namespace {
 
-constexpr size_t kVectorsMax = 64;
+constexpr size_t kVectorsMax = 1024;
 // The maximum content of one TLS record.
 constexpr size_t kRecordBytes = 16 * 1024;
 // How many bytes are encrypted before they are sent with one system call.

@@ -100,7 +100,7 @@ class RdmaEndpoint {
   // How many receive requests share a doorbell.
   static constexpr uint32_t kRepostChain = 16;
   // The maximum number of memory segments of one send: its slot and the gathered payload.
-  static constexpr uint32_t kSegmentsMax = 1 + kGatherSegmentsMax;
+  static constexpr uint32_t kSegmentsMax = 1 + kRdmaGatherSegmentsMax;
 
   RdmaEndpoint(Verbs* verbs, const RdmaLinkOptions& options) : verbs_(verbs), options_(options) {}
   // REQUIRES: Close was called, or there is no id.

@@ -93,7 +93,7 @@ class RdmaLink : public Link, public DescriptorEvents {
   void Discard(FrameBuffer frame) override;
   // A link that encrypts reads the segments itself, so they can be in any memory.
   size_t gather_max() const override {
-    if (encryption_ != nullptr) return kGatherSegmentsMax;
+    if (encryption_ != nullptr) return kRdmaGatherSegmentsMax;
     return has_trailer() ? 0 : endpoint_.segments_max() - 1;
   }
   bool MayGather(GatherSegment* segment) const override {
@@ -181,7 +181,7 @@ class RdmaLink : public Link, public DescriptorEvents {
   // The payload segments that follow the bytes in a frame's slot.
   struct Gathered {
     uint32_t count = 0;  // 0 if the frame has no such segments.
-    std::array<ibv_sge, kGatherSegmentsMax> segments;
+    std::array<ibv_sge, kRdmaGatherSegmentsMax> segments;
     Hold done;
   };
 
