@@ -175,6 +175,18 @@ struct CompressionCounts {
   uint64_t history_bytes = 0;
 };
 
+// A failure of a link after which messages have continued on another link.
+struct FallbackStatus {
+  uint64_t number = 0;  // PeerStatus::fallbacks at that time; 0 if there was no such failure.
+  LinkKind link = LinkKind::kNone;  // The link on which messages have continued.
+  int64_t age_ms = 0;               // How long ago they have continued.
+  // How long messages have paused, including the time to notice the failure. Unless an append was
+  // waiting, keepalives determine the beginning, to about 100 ms.
+  int64_t pause_us = 0;
+  uint64_t messages_lost = 0;  // Messages of this node.
+  std::string cause;
+};
+
 struct PeerStatus {
   NodeId node = 0;
   // True if the node is connected but not a peer. Such a node stays connected while it sends
@@ -283,6 +295,14 @@ struct PeerStatus {
   // window is chosen. 0 and empty without a link.
   uint64_t window_bytes = 0;
   std::string window_mode;
+
+  // How long messages have used `link`, or have had no link. Attempts to make a link do not restart
+  // this time.
+  int64_t link_since_ms = 0;
+  FallbackStatus last_fallback;
+  // True if the last response in the group of `response_waiting_ms` was a rejection.
+  bool rejects_appends = false;
+  bool rdma_emulated = false;  // True if this node's RDMA device is Hawser's emulated card.
 };
 
 // The state of one endpoint. The counters start when the transport is created.
@@ -373,6 +393,9 @@ struct TransportStatus {
   // True if the node has TLS, and accepts plain text as well (Options::tls_optional).
   bool accepts_plain_text = false;
   RaftView raft_view;  // The last argument of Transport::SetRaftView.
+  // The options that let the event loop poll. The second one is 0 without an RDMA device.
+  uint32_t spin_us = 0;
+  uint32_t rdma_spin_us_max = 0;
 };
 
 }  // namespace hawser

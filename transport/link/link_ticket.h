@@ -82,6 +82,8 @@ class LinkTickets {
   virtual const std::vector<std::string>& addresses() const = 0;
   // Returns why there are no addresses, for people. Only valid if there are none.
   virtual const std::string& absence() const = 0;
+  // Returns true if one of the addresses belongs to the emulated card.
+  virtual bool emulated() const { return false; }
 
   // Returns a request for a ticket for a connection on `path`.
   virtual absl::StatusOr<TicketRequest> Ask(const LinkPath& path, uint32_t epoch) = 0;

@@ -411,6 +411,10 @@ void Core::Describe(TransportStatus* status) {
   transfers_->Describe(status);
   turn_.members().Describe(status);
   status->elections = elections_.status();
+  status->spin_us = turn_.options().spin_us;
+  if (shared_.rdma != nullptr && !shared_.rdma->addresses().empty()) {
+    status->rdma_spin_us_max = turn_.options().tuning.rdma_spin_us_max;
+  }
   if (shared_.compressor != nullptr) {
     status->compression_cpu_us = shared_.compressor->counts().cpu_ns / 1000;
   }

@@ -99,6 +99,11 @@ class ResponseTimer {
     if (!first_ || !waiting_since_ns_ || responses.ConfirmedIndex(first_->group) == 0) return 0;
     return now_ns - *waiting_since_ns_;
   }
+  // Returns true if the last response in the group of the measured append was a rejection.
+  bool IsRejected(const MessageDecoder& responses) const {
+    const SlotState* const last = first_ ? responses.StateOf(first_->group) : nullptr;
+    return last != nullptr && last->rejected;
+  }
 
  private:
   struct Append {

@@ -9,6 +9,11 @@
 #include "transport/peer/session_table.h"
 
 namespace hawser {
+namespace {
+
+constexpr char kTicketRequested[] = "a ticket was requested";
+
+}  // namespace
 
 bool LinkChoice::RdmaInUse() const {
   const SendStream& send = epochs_->send();
@@ -163,7 +168,8 @@ void LinkChoice::RequestTicket() {
     return Fail("there is no credit to request a ticket");
   }
   requested_ = true;
-  rdma_text_ = "a ticket was requested";
+  // Only the first attempt shows its progress. Later ones keep the cause of the last failure.
+  if (rdma_text_.empty()) rdma_text_ = kTicketRequested;
   links_->dialer(LinkKind::kRdma)
       .Postpone(turn_->now_ns() + turn_->options().tuning.hello_timeout_ms * kMs);
 }
@@ -175,7 +181,7 @@ void LinkChoice::Connect(const Ticket& ticket) {
   Dialer& dialer = links_->dialer(LinkKind::kRdma);
   dialer.Postpone(turn_->now_ns());
   if (link != nullptr) {
-    rdma_text_ = "connecting";
+    if (rdma_text_ == kTicketRequested) rdma_text_ = "connecting";
     return dialer.set_attempt(link);
   }
   rdma_text_ = "the ticket is invalid";

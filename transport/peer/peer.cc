@@ -75,12 +75,14 @@ void Peer::SetState(PeerState state, CloseReason reason, absl::string_view text)
 void Peer::CheckUp() {
   if (!epochs_.complete() || state_ != PeerState::kSettling) return;
   SetState(PeerState::kUp, CloseReason::kNone, "");
+  fallback_meter_.OnUp(epochs_.sending()->kind(), turn_->now_ns(), outbox_.ledger());
   ReportUp(epochs_.sending()->kind());
 }
 
 void Peer::ReportUp(LinkKind link) {
   const LinkKind before = std::exchange(reported_link_, link);
   if (before == link) return;
+  reported_link_ns_ = turn_->now_ns();
   if (before != LinkKind::kNone || counters_.outages > 0) {
     Log(LogLevel::kInfo,
         absl::StrCat("peer ", turn_->NameOf(node()),

@@ -16,6 +16,7 @@
 #include "transport/memory/receive_memory.h"
 #include "transport/peer/call_table.h"
 #include "transport/peer/drain_protocol.h"
+#include "transport/peer/fallback_meter.h"
 #include "transport/peer/follower_logs.h"
 #include "transport/peer/frame_receiver.h"
 #include "transport/peer/frame_sender.h"
@@ -297,9 +298,11 @@ class Peer {
   void CheckDrain();
 
   // peer_status.cc
-  // `rdma` is the RDMA link, or nullptr.
   // Returns the link that carries messages or is about to, or nullptr.
   const Session* CurrentLink() const;
+  // Fills in why and since when messages use their link.
+  void DescribeChoice(PeerStatus* status) const;
+  // `rdma` is the RDMA link, or nullptr.
   std::vector<RdmaPathStatus> DescribePaths(const Session* rdma) const;
 
   // peer_links.cc
@@ -338,8 +341,8 @@ class Peer {
   // Ends the epochs of the receiving direction.
   void Fence();
   void CheckSwitchDeadline();
-  // Counts a failure of a link that another link can replace.
-  void CountFallback();
+  // Counts a failure of a link that another link can replace. `failed` can be nullptr.
+  void CountFallback(const Session* failed, absl::string_view cause);
   CloseReason Consume(Session* link, const FrameHeader& header, absl::string_view body,
                       size_t frame_bytes, ReceiveBuffer* buffer);
   CloseReason ReceiveCompressed(Session* link, const FrameHeader& header, absl::string_view body,
@@ -386,6 +389,8 @@ class Peer {
   int64_t used_ns_;            // When IdleNs has last noticed a use, or a HELLO has arrived.
   uint64_t uses_ = 0;          // The number of uses at that time.
   PeerStatus counters_;        // Only what Describe does not compute is used.
+  int64_t reported_link_ns_ = 0;  // When reported_link_ was reported.
+  FallbackMeter fallback_meter_;
 };
 
 }  // namespace hawser

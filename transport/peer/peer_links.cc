@@ -50,7 +50,9 @@ void Peer::OnControl(Session* link, const Control& control) {
     case Control::Kind::kFenceRequest:
       // The request is repeated on each link.
       if (!epochs_.IsFenceNeeded(control.epoch)) return;
-      if (state_ == PeerState::kUp && links_.has_both_kinds()) CountFallback();
+      if (state_ == PeerState::kUp && links_.has_both_kinds()) {
+        CountFallback(epochs_.sending(), kGivenUpByPeer);
+      }
       Fence();
       epochs_.FenceUpTo(control.epoch);
       return;
@@ -214,7 +216,7 @@ void Peer::Detach(Session* link, CloseReason reason, absl::string_view link_text
     if (reason == CloseReason::kPeerStop) shared_->on_process_ended(node());
     SetState(PeerState::kIdle, reason, text);
   } else if ((was_up || !links_.can_carry()) && !drain_.drained() && !epochs_.complete()) {
-    CountFallback();
+    CountFallback(link, text);
     SetState(PeerState::kSettling, reason, text);
   }
   // A peer on demand connects again when it is used, and not because the other node was idle first.
@@ -292,6 +294,7 @@ void Peer::OnDisconnected(bool idle) {
   const bool was_up = std::exchange(reported_link_, LinkKind::kNone) != LinkKind::kNone;
   down_since_ns_ = turn_->now_ns();
   ++counters_.outages;
+  fallback_meter_.OnOutage();
   counters_.down_reason = reason_;
   counters_.down_text = reason_text_;
   // Neither a drain nor the end of an idle stream is an outage.

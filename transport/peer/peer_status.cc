@@ -137,16 +137,7 @@ PeerStatus Peer::Describe(absl::Span<const GroupStatus> groups) const {
   status.draining_there = admission_->draining_there();
   status.since_ms = (turn_->now_ns() - since_ns_) / kMs;
   if (!links_.can_carry()) status.down_ms = (turn_->now_ns() - down_since_ns_) / kMs;
-  status.pinned = choice_.pinned();
-  const LinkSelection& selection = choice_.selection();
-  status.selector_state = selection.state;
-  status.link_reason = selection.reason;
-  const int64_t selected_ns = selection.since_ns == 0 ? down_since_ns_ : selection.since_ns;
-  status.selector_since_ms = (turn_->now_ns() - selected_ns) / kMs;
-  const Session* const rdma = links_.link(LinkKind::kRdma);
-  const bool has_rdma = rdma != nullptr && rdma->keepalive().HasPong(1);
-  status.rdma_text = has_rdma ? DescribeSize(*rdma, turn_->options()) : choice_.rdma_text();
-  status.rdma_paths = DescribePaths(rdma);
+  DescribeChoice(&status);
   const SendStream& send = epochs_.send();
   status.receive_epoch = epochs_.receive().epoch();
   status.entries_waiting = outbox_.entries().waiting;
@@ -154,6 +145,7 @@ PeerStatus Peer::Describe(absl::Span<const GroupStatus> groups) const {
   status.append_waiting_ms = append_timer_.waiting_ns(turn_->now_ns()) / kMs;
   status.response_waiting_ms =
       response_timer_.waiting_ns(receiver_.decoder(Lane::kUrgent), turn_->now_ns()) / kMs;
+  status.rejects_appends = response_timer_.IsRejected(receiver_.decoder(Lane::kUrgent));
   status.logs = logs_.Describe(groups);
   status.other_logs = logs_.other_logs();
   status.lacks_fast_election =
@@ -188,6 +180,24 @@ PeerStatus Peer::Describe(absl::Span<const GroupStatus> groups) const {
   status.waited_us = sender_.waits().TotalsUs(turn_->now_ns());
   if (CurrentLink() != nullptr) FillCurrentLink(*CurrentLink(), &status);
   return status;
+}
+
+void Peer::DescribeChoice(PeerStatus* status) const {
+  status->pinned = choice_.pinned();
+  const LinkSelection& selection = choice_.selection();
+  status->selector_state = selection.state;
+  status->link_reason = selection.reason;
+  const int64_t selected_ns = selection.since_ns == 0 ? down_since_ns_ : selection.since_ns;
+  status->selector_since_ms = (turn_->now_ns() - selected_ns) / kMs;
+  const Session* const rdma = links_.link(LinkKind::kRdma);
+  const bool has_rdma = rdma != nullptr && rdma->keepalive().HasPong(1);
+  status->rdma_text = has_rdma ? DescribeSize(*rdma, turn_->options()) : choice_.rdma_text();
+  status->rdma_paths = DescribePaths(rdma);
+  status->rdma_emulated = shared_->rdma != nullptr && shared_->rdma->emulated();
+  status->last_fallback = fallback_meter_.Describe(turn_->now_ns());
+  const bool reported = CurrentLink() != nullptr && CurrentLink()->kind() == reported_link_;
+  const int64_t changed_ns = links_.can_carry() ? since_ns_ : down_since_ns_;
+  status->link_since_ms = (turn_->now_ns() - (reported ? reported_link_ns_ : changed_ns)) / kMs;
 }
 
 std::vector<RdmaPathStatus> Peer::DescribePaths(const Session* rdma) const {

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <cstdlib>
 #include <string>
 #include <vector>
 
@@ -147,6 +148,60 @@ TEST_F(PeerStatusTest, ReasonForMissingRdmaIsEmptyWhileRdmaWorks) {
   ASSERT_TRUE(Uses(LinkKind::kRdma));
   EXPECT_EQ(A().rdma_text, "");
   EXPECT_EQ(b_->Describe(1).rdma_text, "");
+}
+
+TEST_F(PeerStatusTest, RetriesResetNeitherTheCauseNorTheAgeOfTheLink) {
+  cluster_.network.SetDelay(FakeAddress(1), FakeAddress(2), 10 * kMs);
+  cluster_.network.RefuseDials(Rdma(2), true);
+  cluster_.network.Cut(Rdma(1), Rdma(2));
+  ASSERT_TRUE(Uses(LinkKind::kGrpc));
+  for (int ms = 5; ms <= 1000; ms += 5) {
+    cluster_.RunFor(5);
+    const PeerStatus a = A();
+    ASSERT_EQ(a.link_since_ms, ms);
+    ASSERT_EQ(a.last_fallback.age_ms, ms);
+    ASSERT_EQ(a.last_fallback.cause, "the connection was cut");
+    ASSERT_EQ(a.rdma_text.find("link_error: "), 0u) << a.rdma_text;
+  }
+  EXPECT_LT(A().selector_since_ms, 900);
+}
+
+TEST_F(PeerStatusTest, CostOfAFallbackIncludesTheTimeToNoticeIt) {
+  EXPECT_EQ(A().last_fallback.number, 0u);
+  cluster_.network.Stall(Rdma(1), Rdma(2), true);
+  cluster_.network.Stall(Rdma(2), Rdma(1), true);
+  const int64_t begin_ms = cluster_.now_ms();
+  Append(3);
+  ASSERT_TRUE(Uses(LinkKind::kGrpc));
+  const FallbackStatus fallback = A().last_fallback;
+  EXPECT_EQ(fallback.link, LinkKind::kGrpc);
+  EXPECT_EQ(fallback.messages_lost, 3u);
+  EXPECT_GE(fallback.pause_us, 100000);
+  EXPECT_LE(std::abs(fallback.pause_us / 1000 - (cluster_.now_ms() - begin_ms)), 1);
+}
+
+TEST_F(PeerStatusTest, OutageThatBeginsOnRdmaIsNotShownAsFallback) {
+  cluster_.network.SetDelay(FakeAddress(2), FakeAddress(1), 10 * kMs);
+  cluster_.network.Cut(Rdma(1), Rdma(2));
+  ASSERT_TRUE(cluster_.RunUntil([&] { return A().fallbacks == 1; }));
+  cluster_.network.Cut(FakeAddress(1), FakeAddress(2));
+  ASSERT_TRUE(Uses(LinkKind::kRdma));
+  EXPECT_EQ(A().last_fallback.number, 0u);
+}
+
+TEST_F(PeerStatusTest, RejectionIsShownUntilThePeerAcceptsAnAppend) {
+  Append(1);
+  cluster_.RunFor(10);
+  EXPECT_FALSE(A().rejects_appends);
+  MessageView response;
+  response.type = MessageType::kAppResp;
+  response.term = TestAppend(1, "").view().term;
+  for (const bool reject : {true, false}) {
+    response.reject = reject;
+    ASSERT_EQ(b_->Send(1, 0, response), SendResult::kAccepted);
+    cluster_.RunFor(10);
+    EXPECT_EQ(A().rejects_appends, reject);
+  }
 }
 
 TEST_F(PeerStatusTest, OnlyTheLossOfTheLastLinkCountsAsOutage) {

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/log.h"
 #include "transport/link/address.h"
+#include "transport/link/rdma/failure_text.h"
 #include "transport/link/rdma/rdma_provider.h"
 
 namespace hawser {
@@ -112,37 +113,17 @@ void RdmaProvider::OnEvent(const RdmaConnector::Event& event) {
   if (found == links_.end() || (*found)->over()) return;
   RdmaLink* const link = found->get();
   if (!event.failure.empty()) return link->Down(event.failure);
-  switch (event.type) {
-    case RDMA_CM_EVENT_ESTABLISHED:
-      return OnEstablished(link, event.data);
-    case RDMA_CM_EVENT_REJECTED:
-      return OnRejected(link, event);
-    case RDMA_CM_EVENT_DISCONNECTED:
-      return link->Down("the peer disconnected");
-    case RDMA_CM_EVENT_DEVICE_REMOVAL:
-      return link->Down("the RDMA device was removed");
-    case RDMA_CM_EVENT_ADDR_CHANGE:
-      return link->Down("the address moved to another device");
-    case RDMA_CM_EVENT_ADDR_ERROR:
-    case RDMA_CM_EVENT_ROUTE_ERROR:
-    case RDMA_CM_EVENT_UNREACHABLE:
-    case RDMA_CM_EVENT_CONNECT_ERROR:
-      if (link->up()) return link->Down("the peer's address moved to another device");
-      return link->Down(
-          absl::StrCat("cannot connect: event ", event.type, ", status ", event.status));
-    default:
-      // RDMA_CM_EVENT_TIMEWAIT_EXIT needs no action, because queue pairs are never reused. Other
-      // events do not occur.
-      return;
-  }
+  if (event.type == RDMA_CM_EVENT_ESTABLISHED) return OnEstablished(link, event.data);
+  if (event.type == RDMA_CM_EVENT_REJECTED) return OnRejected(link, event);
+  const std::string failure = CmFailureText(event.type, event.status, link->up());
+  if (!failure.empty()) link->Down(failure);
 }
 
 void RdmaProvider::OnRejected(RdmaLink* link, const RdmaConnector::Event& event) {
   const CloseReason reason = DecodeReject(event.data);
   std::string text =
       reason == CloseReason::kNone
-          ? absl::StrCat("the peer refuses the connection or does not listen ", "(status ",
-                         event.status, ")")
+          ? CmFailureText(event.type, event.status, link->up())
           : absl::StrCat("the peer refuses the connection: ", CloseReasonName(reason));
   if (reason == CloseReason::kResourceExhausted) {
     text += "; its log has the cause, usually its limit of locked memory (ulimit -l)";

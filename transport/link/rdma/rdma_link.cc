@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
 #include "base/erase_if.h"
+#include "transport/link/rdma/failure_text.h"
 #include "transport/link/rdma/rdma_provider.h"
 #include "transport/memory/receive_memory.h"
 #include "transport/wire/frame.h"
@@ -31,25 +32,6 @@ constexpr uint32_t kPlacedBytesMin = 2048;
 // other fields of a failed completion are unreliable.
 uint64_t SendId(uint64_t up_to) { return up_to << 1 | 1; }
 bool IsSend(uint64_t id) { return (id & 1) != 0; }
-
-const char* StatusText(ibv_wc_status status) {
-  switch (status) {
-    case IBV_WC_RETRY_EXC_ERR:
-      return "no response from the peer: its host, its NIC or the network has failed";
-    case IBV_WC_RNR_RETRY_EXC_ERR:
-      return "the peer has posted no receive request";
-    case IBV_WC_WR_FLUSH_ERR:
-      return "the peer disconnected";
-    case IBV_WC_REM_INV_REQ_ERR:
-    case IBV_WC_LOC_LEN_ERR:
-      return "a frame is larger than its slot";
-    case IBV_WC_LOC_PROT_ERR:
-    case IBV_WC_REM_ACCESS_ERR:
-      return "the memory of a request is not registered";
-    default:
-      return "an RDMA operation failed";
-  }
-}
 
 }  // namespace
 
@@ -321,8 +303,7 @@ void RdmaLink::OnCompletion(const ibv_wc& completion) {
     slot->Unref();
   }
   // Only the first failed completion has the reason. The following ones are flushed.
-  Fail(absl::StrCat(StatusText(completion.status), " (status ", completion.status, ", vendor ",
-                    completion.vendor_err, ")"));
+  Fail(CompletionFailureText(completion));
 }
 
 void RdmaLink::OnSendCompleted(uint64_t up_to) {

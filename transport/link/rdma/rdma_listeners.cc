@@ -14,6 +14,9 @@
 namespace hawser {
 namespace {
 
+// The name of the device that libhawser_card.so emulates.
+constexpr absl::string_view kEmulatedCard = "card0";
+
 constexpr int kListenBacklog = 16;
 constexpr size_t kListenersMax = 8;
 
@@ -208,10 +211,12 @@ uint32_t RdmaListeners::MtuOf(const Listener& listener) {
 void RdmaListeners::ListAddresses() {
   const std::vector<std::string> before = std::exchange(state_.addresses, {});
   state_.mtus.clear();
+  state_.emulated = false;
   for (const Listener& listener : listeners_) {
     const std::string& host = listener.address.host;
     state_.addresses.push_back(Address{host, ports_[host]}.ToString());
     state_.mtus.push_back(MtuOf(listener));
+    if (listener.id->verbs->device->name == kEmulatedCard) state_.emulated = true;
   }
   for (const std::string& address : state_.addresses) {
     if (!Contains(before, address)) {

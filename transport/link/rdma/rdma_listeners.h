@@ -35,8 +35,9 @@ class RdmaListeners {
     std::vector<std::string> addresses;  // With their ports.
     std::vector<uint32_t> mtus;          // Of the port of each address; 0 if unknown.
     std::string absence;                 // Why there are no addresses.
-    int descriptor = -1;   // Readable when there are events; -1 until there was a device.
-    bool complete = true;  // False after an error that may not last.
+    int descriptor = -1;    // Readable when there are events; -1 until there was a device.
+    bool complete = true;   // False after an error that may not last.
+    bool emulated = false;  // True if an address belongs to the emulated card.
   };
 
   // Returns an error if no RDMA device could ever be used with `options`.

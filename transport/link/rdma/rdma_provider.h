@@ -68,6 +68,7 @@ class RdmaProvider : public LinkProvider, public LinkTickets, private Descriptor
   // LinkTickets.
   const std::vector<std::string>& addresses() const override { return listening_.addresses; }
   const std::string& absence() const override { return listening_.absence; }
+  bool emulated() const override { return listening_.emulated; }
   absl::StatusOr<TicketRequest> Ask(const LinkPath& path, uint32_t epoch) override;
   Link* Redeem(const TicketParties& parties, const TicketRequest& request, const Ticket& ticket,
                LinkEvents* events) override;

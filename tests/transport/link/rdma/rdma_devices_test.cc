@@ -261,7 +261,7 @@ TEST_F(RdmaDevicesTest, RemovedDeviceOfAcceptorIsClosedAfterItsLink) {
   ASSERT_TRUE(Connect());
   pair_.b.nic->Unplug(kHostB);
   EXPECT_TRUE(pair_.RunUntil([&] { return pair_.b.nic->counters().pds == 0; }, 10));
-  EXPECT_EQ(pair_.b.user.down_text, "the RDMA device was removed");
+  EXPECT_EQ(pair_.b.user.down_text, "the RDMA device was removed (RDMA_CM_EVENT_DEVICE_REMOVAL)");
 }
 
 // The connect request of host a has arrived, but host b has not looked at it.

@@ -255,7 +255,9 @@ TEST_F(RdmaHostileTest, RejectWithoutReasonIsReported) {
     RecordingUser user;
     user.link = pair_.a.provider->Redeem(pair_.parties, request_, ticket_, &user);
     ASSERT_TRUE(RunUntil(&raw, [&] { return user.down; })) << bytes;
-    EXPECT_EQ(user.down_text, "the peer refuses the connection or does not listen (status 28)");
+    EXPECT_EQ(user.down_text,
+              "the peer refuses the connection or does not listen (RDMA_CM_EVENT_REJECTED: by the "
+              "peer's process or kernel)");
     EXPECT_TRUE(RunUntil(&raw, [&] { return pair_.a.provider->links() == 0; }));
     EXPECT_EQ(pair_.a.nic->counters().regions, 0);
   }

@@ -275,7 +275,7 @@ TEST_P(RdmaLinkTest, EverythingOnRemovedDeviceIsDestroyed) {
   ASSERT_TRUE(pair.Connect());
   pair.a.nic->Unplug("10.0.0.1");
   EXPECT_TRUE(pair.RunUntil([&] { return pair.a.nic->counters().pds == 0; }, 1));
-  EXPECT_EQ(pair.a.user.down_text, "the RDMA device was removed");
+  EXPECT_EQ(pair.a.user.down_text, "the RDMA device was removed (RDMA_CM_EVENT_DEVICE_REMOVAL)");
   EXPECT_EQ(pair.a.nic->counters().ids, 0);
   EXPECT_TRUE(pair.NothingLeft());
 }

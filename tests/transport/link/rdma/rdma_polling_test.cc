@@ -5,6 +5,7 @@
 
 #include <cerrno>
 #include <functional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -12,6 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "tests/support/test_messages.h"
 #include "tests/transport/link/rdma/rdma_pair.h"
+#include "transport/link/rdma/failure_text.h"
 
 namespace hawser {
 namespace {
@@ -75,8 +77,31 @@ TEST(RdmaEventsTest, UnreachableAddressIsReportedWithStatus) {
   ASSERT_TRUE(pair.Dial());
   pair.b.nic->Kill();
   ASSERT_TRUE(pair.RunUntil([&] { return pair.a.user.down; }));
-  EXPECT_EQ(pair.a.user.down_text, absl::StrCat("cannot connect: event ", RDMA_CM_EVENT_ADDR_ERROR,
-                                                ", status ", -ETIMEDOUT));
+  EXPECT_EQ(pair.a.user.down_text,
+            "cannot connect: the peer's address is not found; its port may be down, or in another "
+            "subnet (RDMA_CM_EVENT_ADDR_ERROR: Connection timed out)");
+}
+
+TEST(RdmaEventsTest, EachFailureHasItsOwnNameBehindACause) {
+  std::set<std::string> names;
+  const auto expect = [&names](const std::string& text, const char* prefix) {
+    const size_t at = text.find(prefix);
+    ASSERT_NE(at, std::string::npos) << text;
+    EXPECT_GT(at, 20u) << text;
+    EXPECT_TRUE(names.insert(text.substr(at)).second) << text;
+  };
+  for (const rdma_cm_event_type type :
+       {RDMA_CM_EVENT_ADDR_ERROR, RDMA_CM_EVENT_ROUTE_ERROR, RDMA_CM_EVENT_CONNECT_ERROR,
+        RDMA_CM_EVENT_UNREACHABLE, RDMA_CM_EVENT_REJECTED, RDMA_CM_EVENT_DISCONNECTED,
+        RDMA_CM_EVENT_DEVICE_REMOVAL, RDMA_CM_EVENT_ADDR_CHANGE}) {
+    expect(CmFailureText(type, 0, /*up=*/false), "(RDMA_CM_EVENT_");
+  }
+  EXPECT_EQ(CmFailureText(RDMA_CM_EVENT_TIMEWAIT_EXIT, 0, /*up=*/true), "");
+  for (int status = IBV_WC_LOC_LEN_ERR; status <= IBV_WC_TM_RNDV_INCOMPLETE; ++status) {
+    ibv_wc completion = {};
+    completion.status = static_cast<ibv_wc_status>(status);
+    expect(CompletionFailureText(completion), "(IBV_WC_");
+  }
 }
 
 TEST(RdmaEventsTest, BothEndsKnowMtuWithoutLastMessageOfSetup) {
@@ -318,7 +343,8 @@ TEST_F(RdmaPollingTest, LinkFailsIfSlotsCannotBeReposted) {
 TEST_F(RdmaPollingTest, EstablishedLinkFailsWhenPeerBecomesUnreachable) {
   pair_.a.nic->RaiseCm(RDMA_CM_EVENT_UNREACHABLE);
   pair_.RunFor(1000);
-  EXPECT_EQ(pair_.a.user.down_text, "the peer's address moved to another device");
+  EXPECT_EQ(pair_.a.user.down_text.find("the peer's address moved to another device (RDMA_CM_"),
+            0u);
 }
 
 // Host b spins for at most 50 us. The parameter is true if it finds frames just before it sleeps.
