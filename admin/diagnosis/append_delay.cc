@@ -67,6 +67,7 @@ void AppendDelay::Update(const TransportStatus& status, int64_t now_ms) {
     }
     const uint64_t queued = peer.queued[static_cast<int>(hawser::Lane::kAppend)].bytes;
     if (queued >= kBacklogBytes || GetsSnapshot(status, peer.node)) window.backlog_ms = now_ms;
+    if (peer.rejects_appends) window.rejected_ms = now_ms;
     windows.emplace(peer.node, window);
   }
   windows_ = std::move(windows);
@@ -124,7 +125,13 @@ void AppendDelay::Fill(const PeerStatus& peer, Delay* delay) const {
   // A follower that is far behind gets snapshots and repeated appends, which are not measured.
   if (busy && found->second.backlog_ms >= begin.time_ms) return delay->set_cause("network");
   if (std::max(handled_us, response_us) < kSlowUs) return;
-  delay->set_cause(response_us > 2 * handled_us ? "disk" : busy ? "network" : "handler");
+  if (response_us <= 2 * handled_us) return delay->set_cause(busy ? "network" : "handler");
+  // A series of rejections ends with one slow response. Several of them show a slow disk, for which
+  // C-Raft also rejects appends.
+  const TimeHistogram responses = now.responses.Since(begin.responses);
+  const bool stores_slowly = responses.count() > 2 && responses.QuantileUs(0.5) >= kSlowUs;
+  const bool rejects = found->second.rejected_ms >= begin.time_ms && !stores_slowly;
+  delay->set_cause(rejects ? "rejects_appends" : "disk");
 }
 
 }  // namespace hawser::admin

@@ -40,8 +40,9 @@ class AppendDelay {
   };
   struct Window {
     Totals begin;
-    Totals middle;            // Becomes the beginning of the next window.
-    int64_t backlog_ms = -1;  // When a snapshot or many appends last waited to be sent.
+    Totals middle;             // Becomes the beginning of the next window.
+    int64_t backlog_ms = -1;   // When a snapshot or many appends last waited to be sent.
+    int64_t rejected_ms = -1;  // When the peer was last seen to reject appends.
   };
 
   static Totals TotalsOf(const PeerStatus& peer, int64_t now_ms);

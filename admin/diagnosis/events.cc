@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "admin/diagnosis/wording.h"
+#include "admin/server/stream_proto.h"
 
 namespace hawser::admin {
 namespace {
@@ -27,6 +29,12 @@ class EventList {
     event.set_count(count);
     event.set_problem(problem);
     events_->push_back(std::move(event));
+  }
+  // Adds an event after which messages are sent on `link`.
+  void AddLink(const char* what, std::string why, bool problem, hawser::LinkKind link,
+               int64_t age_ms) {
+    Add(what, std::move(why), problem, 1, age_ms);
+    events_->back().set_link(ProtoKind(link));
   }
 
  private:
@@ -52,20 +60,29 @@ void FindConnection(const PeerStatus& before, const PeerStatus& after, EventList
   // The peer was disconnected for a short time between the two states.
   const bool again = was_up && is_up && after.outages > before.outages;
   if (again) AddDisconnection(after, after.since_ms, events);
+  const FallbackStatus& fallback = after.last_fallback;
+  const bool fell = fallback.number > before.last_fallback.number;
+  if (fell) {
+    events->AddLink("fallback",
+                    absl::StrCat("to ", LinkKindName(fallback.link), ": ", fallback.cause, "; ",
+                                 FallbackCost(fallback.pause_us, fallback.messages_lost)),
+                    /*problem=*/true, fallback.link, fallback.age_ms);
+  }
+  // A stream can fall back and return between the two states.
+  const hawser::LinkKind from = fell ? fallback.link : before.link;
   if (was_up && !is_up) {
     AddDisconnection(after, after.down_ms, events);
   } else if (is_up && (!was_up || again)) {
     const bool restarted = before.incarnation != 0 && after.incarnation != before.incarnation;
-    events->Add("connected",
-                absl::StrCat("over ", LinkKindName(after.link),
-                             restarted ? ", the process of the peer is new" : ""),
-                /*problem=*/false, 1, after.since_ms);
-  } else if (is_up && after.link != before.link) {
-    const bool fell = after.fallbacks > before.fallbacks;
+    events->AddLink("connected",
+                    absl::StrCat("over ", LinkKindName(after.link),
+                                 restarted ? ", the process of the peer is new" : ""),
+                    /*problem=*/false, after.link, after.since_ms);
+  } else if (is_up && after.link != from) {
     const std::string why =
-        absl::StrCat("from ", LinkKindName(before.link), " to ", LinkKindName(after.link), ": ",
+        absl::StrCat("from ", LinkKindName(from), " to ", LinkKindName(after.link), ": ",
                      LinkReasonText(after.link_reason));
-    events->Add(fell ? "fallback" : "moved", why, fell);
+    events->AddLink("moved", why, /*problem=*/false, after.link, after.link_since_ms);
   }
 }
 

@@ -31,6 +31,9 @@ std::string CauseText(const Delay& delay) {
     return absl::StrFormat("the path to it loses packets, and TCP retransmits %.0f %% of them",
                            100 * delay.retransmitted_share());
   }
+  if (cause == "rejects_appends") {
+    return "it rejects appends, because its log differs or it cannot store them";
+  }
   if (cause == "network") return "the network to it is slow";
   if (cause == "handler") return "its handler of messages is slow";
   if (cause == "disk") return "its disk or its Raft is slow";
@@ -52,8 +55,10 @@ void AddProblemsOf(const Node& node, const Stream& stream, absl::Time now,
   if (stream.down_ms() >= kDrainForgottenMs) add(Problem::About::kDrain, DrainText(stream));
   if (stream.stalled()) add(Problem::About::kStream, "acknowledges nothing");
   if (stream.fallen_back()) {
-    add(Problem::About::kStream,
-        absl::StrCat("uses gRPC because RDMA has failed: ", stream.rdma_text()));
+    // A new RDMA link that is not used yet has no failure of its own.
+    const std::string& cause =
+        IsLinkUp(stream, LINK_RDMA) ? stream.last_fallback().cause() : stream.rdma_text();
+    add(Problem::About::kFallback, absl::StrCat("uses gRPC because RDMA has failed: ", cause));
   }
   for (const Link& link : stream.links()) {
     if (link.up() && ExpiresSoon(link.certificate_expires_s(), now)) {
@@ -130,7 +135,9 @@ std::string SlowText(const Behind& behind, const Delay& delay) {
   }
   if (delay.cause() == "packet_loss") return absl::StrCat("gets messages late: ", cause);
   const std::string time = DurationText(delay.response_us());
-  if (delay.cause() == "disk") return absl::StrCat("takes ", time, " to store an entry: ", cause);
+  if (delay.cause() == "disk" || delay.cause() == "rejects_appends") {
+    return absl::StrCat("takes ", time, " to store an entry: ", cause);
+  }
   if (cause.empty() || delay.response_us() < kSlowNetworkUs) return "";
   return absl::StrCat("responds to appends after ", time, ": ", cause);
 }

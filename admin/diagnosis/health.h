@@ -15,7 +15,7 @@ namespace hawser::admin {
 // A problem that a node has, or sees.
 struct Problem {
   // kMember, kCertificate and kAlarm are part of the findings in Cluster as well.
-  enum class About : uint8_t { kMember, kCertificate, kDrain, kStream, kAlarm };
+  enum class About : uint8_t { kMember, kCertificate, kDrain, kStream, kAlarm, kFallback };
 
   About about = About::kStream;
   uint64_t node = 0;  // The node that has the problem.
@@ -27,7 +27,8 @@ struct Problem {
 // - a peer does not respond over any transport, unless its stream was drained
 // - a member that is no peer is not connected to the other members
 // - a stream was drained 10 minutes ago, and not resumed
-// - a follower, which can be this node, is behind for 10 s or more, or its disk is slow
+// - a follower, which can be this node, is behind for 10 s or more, rejects appends, or has a slow
+// disk
 // - the node has TLS, and accepts plain text as well
 // - the path to a peer loses so many packets that messages are late
 // - this node leads, and its own disk is slow

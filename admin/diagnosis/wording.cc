@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/strip.h"
+#include "base/units_text.h"
 #include "transport/link_reason.h"
 
 namespace hawser::admin {
@@ -29,14 +30,56 @@ bool IsGrpcOnly(const Stream& stream) {
          HasLinkReason(stream, LinkReason::kGrpcOnly);
 }
 
+bool HasEmulatedRdma(const StreamList& list) {
+  return absl::c_any_of(list.streams(), [](const Stream& each) { return each.rdma_emulated(); });
+}
+
 std::string LinksNote(const StreamList& list) {
+  if (HasEmulatedRdma(list)) return "with emulated RDMA";
   return absl::c_any_of(list.streams(), &IsGrpcOnly) ? "without RDMA" : "";
+}
+
+std::string LinkReasonNote(const Stream& stream) {
+  // Attempts to connect alternate between these two reasons.
+  if (HasLinkReason(stream, LinkReason::kRdmaFailed) ||
+      HasLinkReason(stream, LinkReason::kRdmaDialing)) {
+    // An older fallback has not led to the current link.
+    if (stream.has_last_fallback() && stream.last_fallback().age_ms() <= stream.link_age_ms()) {
+      return absl::StrCat("rdma failed: ", stream.last_fallback().cause());
+    }
+    for (const RdmaPath& path : stream.rdma_paths()) {
+      if (!path.failure().empty()) return absl::StrCat("rdma failed: ", path.failure());
+    }
+  }
+  return stream.link_reason();
 }
 
 std::string LinkNote(const Stream& stream) {
   const bool obvious = IsGrpcOnly(stream) || HasLinkReason(stream, LinkReason::kNoLink) ||
                        HasLinkReason(stream, LinkReason::kRdmaBest);
-  return obvious ? "" : stream.link_reason();
+  return obvious ? "" : LinkReasonNote(stream);
+}
+
+bool IsLinkUp(const Stream& stream, LinkKind kind) {
+  return absl::c_any_of(stream.links(),
+                        [kind](const Link& link) { return link.kind() == kind && link.up(); });
+}
+
+std::string FallbackCost(int64_t pause_us, uint64_t messages_lost) {
+  return absl::StrCat("paused ", DurationText(pause_us), ", lost ",
+                      Counted(messages_lost, "message"));
+}
+
+std::string PollingNote(const Node& node) {
+  if (!node.has_polling()) return "";
+  const Polling& polling = node.polling();
+  const std::string rdma =
+      absl::StrCat("for up to ", DurationText(polling.rdma_spin_us_max()), " while RDMA is busy");
+  if (polling.spin_us() == 0) {
+    return polling.rdma_spin_us_max() == 0 ? "does not poll" : "polls " + rdma;
+  }
+  return absl::StrCat("polls for ", DurationText(polling.spin_us()), " after each event",
+                      polling.rdma_spin_us_max() > polling.spin_us() ? ", and " + rdma : "");
 }
 
 std::string SlowNote(const Delay& delay) {

@@ -20,10 +20,21 @@ std::string Counted(uint64_t count, absl::string_view noun);
 // Returns true if `stream` uses gRPC because its node has no RDMA, or may not use it. This reason
 // is the same for all streams of the node.
 bool IsGrpcOnly(const Stream& stream);
-// Returns "without RDMA" if that is the reason for the links of the node, and otherwise "".
+// Returns true if the RDMA device of the node is the emulated card.
+bool HasEmulatedRdma(const StreamList& list);
+// Returns "without RDMA" if that is the reason for the links of the node, "with emulated RDMA" if
+// it has the emulated card, and otherwise "".
 std::string LinksNote(const StreamList& list);
 // Returns why `stream` uses its link, or "" if the link or LinksNote already says so.
 std::string LinkNote(const Stream& stream);
+// Returns why `stream` uses its link, even if that is obvious.
+std::string LinkReasonNote(const Stream& stream);
+// Returns true if the link of this kind is up, whether it is used or not.
+bool IsLinkUp(const Stream& stream, LinkKind kind);
+// Returns what a fallback has cost: "paused 210 ms, lost 3 messages".
+std::string FallbackCost(int64_t pause_us, uint64_t messages_lost);
+// Returns when the event loop of `node` polls, or "" if the node does not report that.
+std::string PollingNote(const Node& node);
 
 // Returns "slow: " and the cause of `delay`, or "" if the follower is not slow.
 std::string SlowNote(const Delay& delay);

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "admin/pages/html.h"
+#include "admin/pages/link_chart.h"
 #include "admin/pages/plot.h"
 #include "base/units_text.h"
 
@@ -105,14 +106,15 @@ std::string PlotCell(const History& history, uint64_t node, int64_t now_ms, cons
   return HtmlCell("", Plot(PointsOf(history, node, frame.from_ms, series), frame, label));
 }
 
-std::string HourCard(const History& history, uint64_t node, int64_t now_ms) {
+std::string HourCard(const History& history, const Stream& stream, int64_t now_ms) {
   PlotFrame frame = FrameOf(history, now_ms, 60);
   frame.width = 600;
   frame.height = 72;
-  std::string charts;
+  std::string charts = LinkChart(history, stream, now_ms);
   for (const HourChart& chart : kHourCharts) {
-    charts += Chart(PointsOf(history, node, frame.from_ms, chart.series, chart.without_link), frame,
-                    chart.name, chart.text, chart.base);
+    charts +=
+        Chart(PointsOf(history, stream.node(), frame.from_ms, chart.series, chart.without_link),
+              frame, chart.name, chart.text, chart.base);
   }
   return absl::StrCat("<section class=card><h2>The last hour</h2><div class=plots>", charts,
                       "</div></section>\n");

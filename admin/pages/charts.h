@@ -24,8 +24,8 @@ StreamSample NewestOf(const History& history, uint64_t node);
 std::string PlotCell(const History& history, uint64_t node, int64_t now_ms, const char* label,
                      Series series);
 
-// Returns a card with the last hour of the stream to `node`.
-std::string HourCard(const History& history, uint64_t node, int64_t now_ms);
+// Returns a card with the last hour of `stream`.
+std::string HourCard(const History& history, const Stream& stream, int64_t now_ms);
 
 }  // namespace hawser::admin
 

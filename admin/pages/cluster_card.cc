@@ -104,8 +104,11 @@ std::string Banner(const StreamList& list, const std::vector<Problem>& problems)
         member.node() == list.node().node() ? "this node" : absl::StrCat("peer ", NameOf(member));
     absl::StrAppend(&items, "<li>", EscapeHtml(name), " ", EscapeHtml(member.problem()), "</li>");
   }
+  // A stream that has fallen back still works.
+  bool only_warnings = items.empty();
   for (const Problem& problem : problems) {
     if (IsFound(problem, cluster)) continue;
+    if (problem.about != Problem::About::kFallback) only_warnings = false;
     absl::StrAppend(&items, "<li>", EscapeHtml(problem.text), "</li>");
   }
   const std::string& verdict = cluster.summary();
@@ -113,8 +116,9 @@ std::string Banner(const StreamList& list, const std::vector<Problem>& problems)
     return absl::StrCat("<div class=banner id=health><b>", EscapeHtml(verdict),
                         "</b> This node sees no problem.</div>\n");
   }
+  const char* const color = only_warnings ? "warn" : "bad";
   return absl::StrCat(
-      "<div class=\"banner ", items.empty() ? "good" : "bad", "\" id=health><b>",
+      "<div class=\"banner ", items.empty() ? "good" : color, "\" id=health><b>",
       EscapeHtml(verdict), "</b> ",
       items.empty() ? "This node is healthy." : absl::StrCat("<ul>", items, "</ul>"), "</div>\n");
 }

@@ -2,6 +2,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "absl/time/time.h"
+#include "admin/diagnosis/members.h"
 #include "admin/diagnosis/wording.h"
 #include "base/units_text.h"
 
@@ -33,9 +35,25 @@ std::string NameCell(absl::string_view label, absl::string_view html, absl::stri
                       "</div></td>");
 }
 
+std::string PeerCell(const Stream& stream) {
+  return NameCell("",
+                  absl::StrCat("<b><a href=\"/peer/", stream.node(), "\">Peer ",
+                               EscapeHtml(NameOf(stream)), "</a></b>"),
+                  stream.not_member() ? "not a member" : "");
+}
+
 std::string Badge(bool good, absl::string_view text) {
   return absl::StrCat("<span class=\"badge ", good ? "good" : "bad", "\">", EscapeHtml(text),
                       "</span>");
+}
+
+std::string LinkName(const Stream& stream, LinkKind kind) {
+  if (kind == LINK_RDMA) return stream.rdma_emulated() ? "RDMA (emulated)" : "RDMA";
+  return kind == LINK_GRPC ? "gRPC" : kNoValue;
+}
+
+std::string ClockText(int64_t time_ms) {
+  return absl::FormatTime("%H:%M:%S", absl::FromUnixMillis(time_ms), absl::UTCTimeZone());
 }
 
 std::string UsText(double us) {

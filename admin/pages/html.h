@@ -22,8 +22,15 @@ std::string HtmlCell(absl::string_view label, absl::string_view html);
 // Returns a table cell with `html` that names a node. A long name gets several lines. `small` is a
 // further line in a smaller font, or "".
 std::string NameCell(absl::string_view label, absl::string_view html, absl::string_view small = "");
+// Returns a table cell with the name of a peer, which leads to the page of its stream.
+std::string PeerCell(const Stream& stream);
 
 std::string Badge(bool good, absl::string_view text);
+
+// Returns the name of a kind of link of `stream`: "gRPC", "RDMA", "RDMA (emulated)" or kNoValue.
+std::string LinkName(const Stream& stream, LinkKind kind);
+// Returns the time of day in UTC, with seconds.
+std::string ClockText(int64_t time_ms);
 
 // Format values for people. UsText returns kNoValue for 0, which means "not measured".
 std::string UsText(double us);

@@ -85,6 +85,8 @@ constexpr FigureOf<Node> kNodeFigures[] = {
      [](const Node& node, Emit emit) { emit("", D(node.compression_cpu_us()) / 1e6); }},
     {"hawser_leads", kGauge, nullptr, "1 if the node leads at least one Raft group.",
      [](const Node& node, Emit emit) { emit("", node.leads() ? 1 : 0); }},
+    {"hawser_alarm", kGauge, nullptr, "1 while the Raft has an alarm, such as etcd's NOSPACE.",
+     [](const Node& node, Emit emit) { emit("", node.alarm().empty() ? 0 : 1); }},
     {"hawser_elections_total", kCounter, "evidence",
      "Fast elections in which this node has taken part, by its evidence about the old leader.",
      [](const Node& node, Emit emit) {
@@ -190,7 +192,7 @@ constexpr FigureOf<Stream> kStreamFigures[] = {
      "1 for what takes most of the time if a response to an append takes 50 ms or more, or if a "
      "backlog waits for the network. packet_loss: retransmissions delay some messages by 50 ms.",
      [](const Stream& stream, Emit emit) {
-       for (const char* cause : {"network", "handler", "disk", "packet_loss"}) {
+       for (const char* cause : {"network", "handler", "disk", "packet_loss", "rejects_appends"}) {
          emit(cause, stream.delay().cause() == cause ? 1 : 0);
        }
      }},

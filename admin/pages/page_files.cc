@@ -7,11 +7,13 @@ const char kStyleSheet[] = R"css(
   color-scheme: light dark;
   --page: #f6f7f9; --card: #ffffff; --border: #e1e4e9; --text: #1c2330; --quiet: #667085;
   --accent: #2563eb; --good: #15803d; --good-back: #e7f6ec; --bad: #b42318; --bad-back: #fdecea;
+  --warn: #854d0e; --warn-back: #fef6d8;
 }
 @media (prefers-color-scheme: dark) {
   :root {
     --page: #11141a; --card: #1a1f29; --border: #2b3240; --text: #e6e9ef; --quiet: #98a2b3;
     --accent: #7aa7ff; --good: #6fd08c; --good-back: #16301f; --bad: #ff9b8f; --bad-back: #3a1d1b;
+    --warn: #f2cc60; --warn-back: #332b12;
   }
 }
 * { box-sizing: border-box; }
@@ -37,6 +39,8 @@ h2 { font-size: 14px; margin: 0; padding: 12px 16px; border-bottom: 1px solid va
 .banner ul { margin: 0; padding-left: 18px; }
 .good { color: var(--good); }
 .bad { color: var(--bad); }
+.warn { color: var(--warn); }
+.banner.warn, .badge.warn { background: var(--warn-back); }
 .banner.good { background: var(--good-back); }
 .banner.bad { background: var(--bad-back); }
 table { border-collapse: collapse; width: 100%; }
@@ -59,7 +63,9 @@ td small.bad { color: var(--bad); }
 .plots { display: grid; grid-template-columns: repeat(auto-fit, minmax(300px, 1fr)); }
 figure { margin: 0; padding: 12px 16px; }
 figure .plot { height: 72px; width: 100%; }
-.chart { display: grid; gap: 8px; grid-template-columns: 56px minmax(0, 1fr); position: relative; }
+.chart, .periods {
+  display: grid; gap: 8px; grid-template-columns: 56px minmax(0, 1fr); position: relative;
+}
 .scale { display: flex; flex-direction: column; justify-content: space-between; text-align: right; }
 .scale, .times { color: var(--quiet); font-size: 11px; line-height: 1; white-space: nowrap; }
 .chart .plot {
@@ -76,6 +82,13 @@ figcaption .quiet { display: block; font-size: 12px; }
 .line { fill: none; stroke: var(--accent); stroke-width: 1.5; vector-effect: non-scaling-stroke; }
 .area { fill: var(--accent); opacity: .12; }
 .gap { fill: var(--bad); opacity: .25; }
+.rdma { color: var(--accent); fill: var(--accent); }
+.grpc { fill: var(--quiet); }
+.down { fill: var(--bad); }
+.why { display: block; min-width: 140px; overflow-wrap: anywhere; white-space: normal; }
+#link { grid-column: 1 / -1; }
+#link .plot { height: 48px; }
+#link .scale { justify-content: space-around; }
 @media (max-width: 900px) {
   .columns { grid-template-columns: minmax(0, 1fr); }
   body { padding: 12px; }

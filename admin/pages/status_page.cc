@@ -2,7 +2,6 @@
 
 #include <prometheus/metric_family.h>
 
-#include <algorithm>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -10,11 +9,13 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
 #include "admin/diagnosis/health.h"
+#include "admin/diagnosis/json_text.h"
 #include "admin/diagnosis/members.h"
 #include "admin/diagnosis/wording.h"
 #include "admin/pages/charts.h"
 #include "admin/pages/cluster_card.h"
 #include "admin/pages/html.h"
+#include "admin/pages/links_card.h"
 #include "admin/pages/metrics.h"
 #include "admin/pages/page_files.h"
 #include "base/units_text.h"
@@ -24,10 +25,6 @@ namespace {
 
 constexpr char kHtml[] = "text/html; charset=utf-8";
 constexpr int kEventsShown = 25;
-
-std::string LinkName(LinkKind kind) {
-  return kind == LINK_RDMA ? "RDMA" : kind == LINK_GRPC ? "gRPC" : kNoValue;
-}
 
 // The state of a stream, and how long it has lasted.
 struct ShownState {
@@ -48,14 +45,11 @@ ShownState ShownStateOf(const Stream& stream) {
 }
 
 std::string LinkCell(const Stream& stream) {
-  std::string note = LinkNote(stream);
-  if (stream.lacks_fast_election()) {
-    absl::StrAppend(&note, note.empty() ? "" : "; ", "the peer lacks fast_election");
-  }
+  std::string note = stream.lacks_fast_election() ? "the peer lacks fast_election" : "";
   if (const std::string waits = WaitsNote(stream); !waits.empty()) {
     absl::StrAppend(&note, note.empty() ? "" : "; ", "limited by ", waits);
   }
-  return Cell("Link", LinkName(stream.link()), note);
+  return Cell("Link", LinkName(stream, stream.link()), note);
 }
 
 std::string StreamRow(const Node& node, const Stream& stream, const History& history,
@@ -64,11 +58,7 @@ std::string StreamRow(const Node& node, const Stream& stream, const History& his
   const StreamSample newest = NewestOf(history, stream.node());
   const ShownState state = ShownStateOf(stream);
   return absl::StrCat(
-      "<tr>",
-      NameCell("",
-               absl::StrCat("<b><a href=\"/peer/", stream.node(), "\">Peer ",
-                            EscapeHtml(NameOf(stream)), "</a></b>"),
-               stream.not_member() ? "not a member" : ""),
+      "<tr>", PeerCell(stream),
       HtmlCell("State", absl::StrCat(Badge(Responds(stream) && !stream.stalled(), state.name),
                                      "<small>", state.age, "</small>")),
       LinkCell(stream), BehindCell(has_behind ? &stream.behind() : nullptr, Responds(stream)),
@@ -87,17 +77,20 @@ std::string StreamsCard(const StreamList& list, const History& history, int64_t 
     rows += StreamRow(list.node(), stream, history, now_ms);
   }
   if (list.streams().empty()) rows = "<tr><td colspan=9>This node has no peers.</td></tr>";
-  const std::string note = LinksNote(list);
-  return absl::StrCat("<section class=card><h2>Streams of this node",
-                      note.empty() ? "" : absl::StrCat(" <span class=quiet>", note, "</span>"),
-                      "</h2><table class=rows id=streams><tr><th><th>State<th>Link<th>Behind"
-                      "<th>Response<th><span class=quiet>p99, 10 minutes</span><th>Messages<th>"
-                      "<span class=quiet>10 minutes</span><th>Lost</tr>\n",
-                      rows, "</table></section>\n");
+  return absl::StrCat(
+      "<section class=card><h2>Streams of this node"
+      "</h2><table class=rows id=streams><tr><th><th>State<th>Link<th>Behind"
+      "<th>Response<th><span class=quiet>p99, 10 minutes</span><th>Messages<th>"
+      "<span class=quiet>10 minutes</span><th>Lost</tr>\n",
+      rows, "</table></section>\n");
 }
 
-std::string ClockText(int64_t time_ms) {
-  return absl::FormatTime("%H:%M:%S", absl::FromUnixMillis(time_ms), absl::UTCTimeZone());
+// Returns the tag for the name of `event`. A stream that has stopped working has a red event of its
+// own.
+const char* EventTag(const Event& event) {
+  if (!event.problem()) return "<span>";
+  const bool continues = event.what() == "fallback" || event.what() == "messages lost";
+  return continues ? "<span class=warn>" : "<span class=bad>";
 }
 
 std::string EventsCard(const History& history, uint64_t node, int64_t now_ms) {
@@ -113,9 +106,9 @@ std::string EventsCard(const History& history, uint64_t node, int64_t now_ms) {
                         ? absl::StrCat(" to ", ClockText(event->last_ms()))
                         : "",
                     "<small>", AgeText(now_ms - event->last_ms()), " ago</small></td>",
-                    NameCell("", EscapeHtml(peer)), "<td>",
-                    event->problem() ? "<span class=bad>" : "<span>", EscapeHtml(event->what()),
-                    count, "</span></td><td class=text>", EscapeHtml(event->why()), "</td></tr>\n");
+                    NameCell("", EscapeHtml(peer)), "<td>", EventTag(*event),
+                    EscapeHtml(event->what()), count, "</span></td><td class=text>",
+                    EscapeHtml(event->why()), "</td></tr>\n");
   }
   if (rows.empty()) rows = "<tr><td>Nothing has happened in the last hour.</td></tr>";
   return absl::StrCat(
@@ -177,9 +170,10 @@ HttpResponse FrontPage(const StreamList& list, const History& history, absl::Tim
                                          ", ", list.node().cluster_id());
   return Page(
       list.node(), title,
-      absl::StrCat(Banner(list, problems), ClusterCard(list), StreamsCard(list, history, now_ms),
-                   "<div class=columns><div>", EventsCard(history, 0, now_ms), "</div><div>",
-                   TransfersCard(list), GroupsCard(history), "</div></div>"));
+      absl::StrCat(Banner(list, problems), ClusterCard(list), LinksCard(list, history, now_ms),
+                   StreamsCard(list, history, now_ms), "<div class=columns><div>",
+                   EventsCard(history, 0, now_ms), "</div><div>", TransfersCard(list),
+                   GroupsCard(history), "</div></div>"));
 }
 
 std::string LimitRows(const Stream& stream) {
@@ -203,12 +197,11 @@ std::string StateCard(const Stream& stream) {
       "</td></tr><tr><td>Why there is no connection now</td><td class=text>",
       EscapeHtml(stream.state() == "up" ? kNoValue
                                         : reason(stream.state_reason(), stream.state_text())),
-      "</td></tr><tr><td>Link</td>", Cell("", LinkName(stream.link()), stream.link_reason()),
+      "</td></tr><tr><td>Link</td>", LinkBadgeCell("", stream), "</tr><tr><td>Why this link</td>",
+      LinkReasonCell("", stream), "</tr><tr><td>Last fallback</td>", FallbackCell("", stream),
       "</tr>", LimitRows(stream));
   if (!stream.rdma_text().empty()) {
-    const bool has_rdma =
-        std::any_of(stream.links().begin(), stream.links().end(),
-                    [](const Link& l) { return l.kind() == LINK_RDMA && l.up(); });
+    const bool has_rdma = IsLinkUp(stream, LINK_RDMA);
     absl::StrAppend(&rows, "<tr><td>", has_rdma ? "RDMA link" : "Why there is no RDMA link",
                     "</td><td class=text>", EscapeHtml(stream.rdma_text()), "</td></tr>");
   }
@@ -270,12 +263,11 @@ HttpResponse PeerPage(absl::string_view node, const StreamList& list, const Hist
   for (const Stream& stream : list.streams()) {
     if (absl::StrCat(stream.node()) != node) continue;
     const int64_t now_ms = absl::ToUnixMillis(now);
-    return Page(list.node(),
-                absl::StrCat("Node ", NameOf(list.node()), " to node ", NameOf(stream)),
-                absl::StrCat(Banner(list, FindProblems(list, now)), StateCard(stream),
-                             HourCard(history, stream.node(), now_ms),
-                             EventsCard(history, stream.node(), now_ms),
-                             FiguresCard(list, std::string(node))));
+    return Page(
+        list.node(), absl::StrCat("Node ", NameOf(list.node()), " to node ", NameOf(stream)),
+        absl::StrCat(Banner(list, FindProblems(list, now)), StateCard(stream),
+                     HourCard(history, stream, now_ms), EventsCard(history, stream.node(), now_ms),
+                     FiguresCard(list, std::string(node))));
   }
   HttpResponse page = Page(list.node(), "Not found", "<p>This node is not a peer.</p>");
   page.status = 404;
@@ -290,6 +282,7 @@ HttpResponse PageAt(const std::string& path, const StreamList& list,
   if (path == "/metrics") {
     return {200, "text/plain; version=0.0.4; charset=utf-8", MetricsText(list)};
   }
+  if (path == "/streams.json") return {200, "application/json", JsonText(list, /*compact=*/false)};
   if (path == "/style.css") return {200, "text/css; charset=utf-8", kStyleSheet};
   if (path == "/live.js") return {200, "text/javascript; charset=utf-8", kScript};
   if (path == "/health") {

@@ -17,6 +17,7 @@ namespace hawser::admin {
 //     /peer/NODE   the details of one stream
 //     /metrics     all figures in the text format of Prometheus
 //     /health      the problems of the node; the status is 503 if there are any
+//     /streams.json   the output of `hawserctl streams --json`
 //     /style.css, /live.js
 // The HTML pages are complete without JavaScript, and update themselves with it. No I/O.
 HttpResponse PageAt(const std::string& path, const StreamList& list,

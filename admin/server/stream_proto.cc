@@ -172,6 +172,13 @@ void FillSnapshots(const SnapshotCounts& from, Snapshots* to) {
   to->set_too_large(from.too_large);
 }
 
+void FillFallback(const FallbackStatus& from, Fallback* to) {
+  to->set_age_ms(from.age_ms);
+  to->set_pause_us(from.pause_us);
+  to->set_messages_lost(from.messages_lost);
+  to->set_cause(from.cause);
+}
+
 void FillEndpoint(const EndpointStatus& from, Endpoint* to) {
   to->set_name(CleanText(from.name));
   to->set_calls(from.calls);
@@ -215,6 +222,8 @@ void FillNode(const TransportStatus& status, Node* node) {
   node->set_certificate_expires_s(status.certificate_expires_s);
   node->set_accepts_plain_text(status.accepts_plain_text);
   node->set_compression_cpu_us(status.compression_cpu_us);
+  node->mutable_polling()->set_spin_us(status.spin_us);
+  node->mutable_polling()->set_rdma_spin_us_max(status.rdma_spin_us_max);
   FillMembers(status, node);
   FillCounts(
       status.refused, [](int i) { return CloseReasonName(static_cast<CloseReason>(i)); },
@@ -251,7 +260,11 @@ void FillStream(const PeerStatus& peer, Stream* stream) {
   stream->set_link(ProtoKind(peer.link));
   stream->set_link_state(SelectorStateName(peer.selector_state));
   stream->set_link_reason(LinkReasonText(peer.link_reason));
-  stream->set_link_age_ms(peer.selector_since_ms);
+  stream->set_link_age_ms(peer.link_since_ms);
+  stream->set_rdma_emulated(peer.rdma_emulated);
+  if (peer.last_fallback.number != 0) {
+    FillFallback(peer.last_fallback, stream->mutable_last_fallback());
+  }
   stream->set_pinned(ProtoKind(peer.pinned));
   stream->set_rdma_text(peer.rdma_text);
   for (const RdmaPathStatus& path : peer.rdma_paths) {

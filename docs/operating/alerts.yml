@@ -63,6 +63,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} misses {{ $value }} of the voters to which it has no stream"
           runbook_url: https://example.com/hawser/runbook.md#hawservotermissing
+      - alert: HawserAlarm
+        expr: hawser_alarm == 1
+        for: 15s
+        labels: {severity: critical}
+        annotations:
+          summary: "The Raft of {{ $labels.instance }} has an alarm, and may refuse writes"
+          runbook_url: https://example.com/hawser/runbook.md#hawseralarm
       - alert: HawserPeerStalled
         expr: hawser_stream_stalled == 1
         for: 15s
@@ -136,7 +143,8 @@ groups:
       - alert: HawserFollowerSlow
         expr: >-
           max without (cause) (hawser_append_slow{cause!="packet_loss"}) == 1 and on (instance, peer) (
-            hawser_append_slow{cause="disk"} == 1 or hawser_append_seconds >= 1 or hawser_behind_seconds >= 10)
+            hawser_append_slow{cause=~"disk|rejects_appends"} == 1
+            or hawser_append_seconds >= 1 or hawser_behind_seconds >= 10)
         for: 10s
         labels: {severity: warning}
         annotations:
@@ -146,7 +154,8 @@ groups:
             {{ first . | label "name" }}{{ else }}{{ $labels.peer }}{{ end }}
             responds slowly to appends of {{ $labels.instance }}
             {{- range printf "hawser_append_slow{instance=%q, peer=%q} == 1" $labels.instance $labels.peer | query -}}
-            : its {{ .Labels.cause }} is slow{{ end }}
+            : {{ if eq .Labels.cause "rejects_appends" }}it rejects them
+            {{- else }}its {{ .Labels.cause }} is slow{{ end }}{{ end }}
           runbook_url: https://example.com/hawser/runbook.md#hawserfollowerslow
       - alert: HawserPacketLoss
         expr: hawser_append_slow{cause="packet_loss"} == 1

@@ -122,6 +122,28 @@ TEST(AppendDelayTest, AppendWithoutResponseCountsWhileItWaits) {
   EXPECT_EQ(delay.cause(), "");
 }
 
+TEST(AppendDelayTest, FollowerThatRejectsAppendsIsNotBlamedOnItsDisk) {
+  Leader leader;
+  PeerStatus& peer = leader.status.peers[0];
+  AppendDelay delays;
+  const auto cause_at = [&](int64_t now_ms) {
+    delays.Update(leader.status, now_ms);
+    Delay delay;
+    delays.Fill(peer, &delay);
+    return delay.cause();
+  };
+  EXPECT_EQ(cause_at(0), "");
+  peer.rejects_appends = true;
+  peer.response_waiting_ms = 6000;
+  EXPECT_EQ(cause_at(6000), "rejects_appends");
+  peer.rejects_appends = false;
+  peer.response_waiting_ms = 0;
+  peer.response_times.Add(6500 * kMs);
+  EXPECT_EQ(cause_at(7000), "rejects_appends");
+  for (int i = 0; i < 3; ++i) peer.response_times.Add(200 * kMs);
+  EXPECT_EQ(cause_at(8000), "disk");
+}
+
 TEST(AppendDelayTest, DelayCoversTheLastFiveToTenSeconds) {
   Leader leader;
   PeerStatus& peer = leader.status.peers[0];

@@ -98,11 +98,15 @@ TEST(EventsTest, FallbackToGrpcAndReturnAreFound) {
   const TransportStatus before = HealthyNode();
   TransportStatus after = before;
   after.peers[0].link = hawser::LinkKind::kGrpc;
-  after.peers[0].fallbacks = 1;
+  after.peers[0].last_fallback = {1, hawser::LinkKind::kGrpc, 700, 210000, 3, "cut"};
   EXPECT_EQ(Texts(FindEvents(before, after, kNowMs)), (Expected{"2! fallback"}));
   TransportStatus returned = after;
   returned.peers[0].link = hawser::LinkKind::kRdma;
   EXPECT_EQ(Texts(FindEvents(after, returned, kNowMs)), (Expected{"2 moved"}));
+  const std::vector<Event> both = FindEvents(before, returned, kNowMs);
+  ASSERT_EQ(Texts(both), (Expected{"2! fallback", "2 moved"}));
+  EXPECT_EQ(both[0].why(), "to grpc: cut; paused 210.0 ms, lost 3 messages");
+  EXPECT_EQ(both[0].time_ms(), kNowMs - 700);
 }
 
 TEST(EventsTest, OrdinaryStartHasNoProblems) {

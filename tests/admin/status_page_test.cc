@@ -50,6 +50,8 @@ TEST_F(StatusPageTest, TextsOfPeersAreEscaped) {
   list_.mutable_streams(0)->set_state("idle");
   list_.mutable_streams(0)->set_state_reason("link_error");
   list_.mutable_streams(0)->set_state_text("<script>alert('x')</script>");
+  list_.mutable_streams(0)->mutable_last_fallback()->set_cause("<script>alert(1)</script>");
+  list_.mutable_streams(0)->set_link_reason(LinkReasonText(LinkReason::kRdmaFailed));
   for (const char* path : {"/", "/peer/2"}) {
     const HttpResponse page = Get(path);
     EXPECT_EQ(page.status, 200);
@@ -74,6 +76,47 @@ TEST_F(StatusPageTest, PagesShowSinceWhenAPeerIsSilentOrDown) {
   stream->set_state_age_ms(100);
   stream->set_down_ms(65000);
   expect("down", "65s");
+}
+
+TEST_F(StatusPageTest, FallbackIsAWarningUnlessSomethingElseFails) {
+  list_.mutable_streams(0)->set_fallen_back(true);
+  EXPECT_TRUE(absl::StrContains(Get("/").body, "banner warn\" id=health"));
+  EXPECT_EQ(Get("/health").status, 503);
+  list_.mutable_streams(0)->set_stalled(true);
+  EXPECT_TRUE(absl::StrContains(Get("/").body, "banner bad\" id=health"));
+}
+
+TEST_F(StatusPageTest, FallbackBetweenTwoSamplesIsInTheChartOfTheLink) {
+  TransportStatus status;
+  PeerStatus& peer = status.peers.emplace_back();
+  peer.node = 2;
+  peer.state = PeerState::kUp;
+  peer.link = hawser::LinkKind::kRdma;
+  recorder_.Add(status, list_, kNowMs - 10000);
+  peer.last_fallback = {1, hawser::LinkKind::kGrpc, 3000, 1, 0, "cut"};
+  peer.link_since_ms = 2000;
+  recorder_.Add(status, list_, kNowMs);
+  for (const char* period :
+       {"rdma x=0.0 y=0 width=70.0", "grpc x=70.0 y=1 width=10.0", "rdma x=80.0 y=0 width=20.0"}) {
+    EXPECT_TRUE(absl::StrContains(Get("/peer/2").body, period)) << period;
+  }
+}
+
+TEST_F(StatusPageTest, JsonKeepsTextsOfPeersInStrings) {
+  list_.mutable_streams(0)->set_state_text("\"}<b>");
+  const std::string json = Get("/streams.json").body;
+  EXPECT_TRUE(absl::StrContains(json, R"("state_text": "\"}\u003cb\u003e")")) << json;
+  EXPECT_TRUE(absl::StrContains(json, R"("fallen_back": false)")) << json;
+}
+
+TEST_F(StatusPageTest, AlarmIsAMetric) {
+  list_.mutable_node()->set_alarm("NOSPACE");
+  EXPECT_TRUE(absl::StrContains(Get("/metrics").body, "\nhawser_alarm 1"));
+}
+
+TEST_F(StatusPageTest, FollowerThatRejectsAppendsIsAProblem) {
+  list_.mutable_streams(0)->mutable_delay()->set_cause("rejects_appends");
+  EXPECT_TRUE(absl::StrContains(Get("/health").body, "it rejects appends"));
 }
 
 TEST_F(StatusPageTest, HealthIsForProbes) {

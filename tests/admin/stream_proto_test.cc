@@ -47,7 +47,9 @@ TEST(StreamProtoTest, EveryFieldOfAStreamIsFilled) {
   peer.draining_there = true;
   peer.rdma_text = "no device";
   peer.rdma_paths.push_back({"10.1.0.1", "10.1.0.7:18515", true, "cut", 3});
-  peer.selector_since_ms = peer.incarnation = peer.receive_epoch = 5;
+  peer.rdma_emulated = true;
+  peer.last_fallback = {1, hawser::LinkKind::kGrpc, 2, 3, 4, "words"};
+  peer.link_since_ms = peer.incarnation = peer.receive_epoch = 5;
   peer.ledger.accepted = {9, 90};
   peer.ledger.lost[1] = {2, 20};
   peer.handed_over = {1, 1};
@@ -78,6 +80,7 @@ TEST(StreamProtoTest, EveryFieldOfAStreamIsFilled) {
   EXPECT_FALSE(stream.fallen_back());
   stream.set_fallen_back(true);
   ExpectFilled(stream);
+  ExpectFilled(stream.last_fallback());
   ExpectFilled(stream.calls());
   ExpectFilled(stream.snapshots());
   ExpectFilled(stream.rdma_paths(0));
@@ -89,7 +92,7 @@ TEST(StreamProtoTest, EveryFieldOfTheNodeIsFilled) {
   status.cluster_id = status.listen_address = "words";
   status.refused[1] = 2;
   status.certificate_expires_s = 3;
-  status.compression_cpu_us = 4;
+  status.compression_cpu_us = status.spin_us = status.rdma_spin_us_max = 4;
   status.accepts_plain_text = true;
   status.elections.count[static_cast<int>(Evidence::kRefused)] = 1;
   status.elections.pause_us[static_cast<int>(Evidence::kRefused)] = 7000;
@@ -108,6 +111,7 @@ TEST(StreamProtoTest, EveryFieldOfTheNodeIsFilled) {
   node.mutable_members(0)->set_stock(ListedMember::STOCK_LOST);
   node.set_behind_note("words");
   ExpectFilled(node);
+  ExpectFilled(node.polling());
   ExpectFilled(node.endpoints(0));
   ExpectFilled(node.transfers(0));
   ExpectFilled(node.groups(0));

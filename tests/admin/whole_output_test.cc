@@ -106,7 +106,9 @@ PeerStatus APeerThatIsUp(int n) {
   peer.selector_state = SelectorState::kOnRdma;
   peer.link_reason = LinkReason::kPinned;
   peer.rdma_paths = {{"10.1.0.1", "10.1.0.2:18515", true, "the cable was cut", 92000}};
-  peer.selector_since_ms = 93000;
+  peer.link_since_ms = 93000;
+  peer.last_fallback = {1, hawser::LinkKind::kGrpc, 99000, 210000, 3, "the cable was cut"};
+  peer.rdma_emulated = true;
   peer.checksums = peer.lacks_fast_election = true;
   peer.incarnation = 94;
   peer.send_epoch = 95;
@@ -147,6 +149,8 @@ TransportStatus ANode(int samples) {
   status.transfers = {{2, 108, "snapshot", 109000, 110000, 111000, 440000}};
   status.busiest_groups = {{7, 640 * n, 64000 * n}, {8, 1280 * n, 12800 * n}};
   status.compression_cpu_us = 112000;
+  status.spin_us = 20;
+  status.rdma_spin_us_max = 500;
   status.elections.count[static_cast<int>(Evidence::kRefused)] = 113;
   status.elections.pause_us[static_cast<int>(Evidence::kRefused)] = 114000;
   status.elections.last = {7, 2, 3, 115, Evidence::kRefused, 9000, "", ""};

@@ -99,6 +99,10 @@ TEST(AdminHttpTest, TokenIsNeededIfOneIsConfigured) {
     ExpectStatus(403, Ask(address, Request(absl::StrCat("Authorization: ", wrong, "\r\n"))));
   }
   EXPECT_EQ(pair.admin->refused(), 5u);
+  ExpectStatus(401, Ask(address, Request("", "/streams.json")));
+  const std::string token = absl::StrCat("Authorization: Bearer ", kAdminToken, "\r\n");
+  const std::string json = Ask(address, Request(token, "/streams.json"));
+  EXPECT_TRUE(absl::StrContains(json, "Content-Type: application/json")) << json;
 }
 
 // A probe that depended on other nodes would restart, or remove from service, the nodes that work.

@@ -211,6 +211,27 @@ tests:
             exp_annotations:
               summary: "Node 2 responds slowly to appends of a: its disk is slow"
               runbook_url: https://example.com/hawser/runbook.md#hawserfollowerslow
+  # The Raft has an alarm for a minute, and node 2 rejects appends.
+  - interval: 5s
+    input_series:
+      - {series: 'hawser_alarm{instance="a"}', values: '0 1x12 0x10'}
+      - {series: 'hawser_append_slow{instance="a", peer="2", cause="rejects_appends"}', values: '1x20'}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: HawserAlarm
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a}
+            exp_annotations:
+              summary: "The Raft of a has an alarm, and may refuse writes"
+              runbook_url: https://example.com/hawser/runbook.md#hawseralarm
+      - {eval_time: 90s, alertname: HawserAlarm, exp_alerts: []}
+      - eval_time: 1m
+        alertname: HawserFollowerSlow
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, peer: 2}
+            exp_annotations:
+              summary: "Node 2 responds slowly to appends of a: it rejects them"
+              runbook_url: https://example.com/hawser/runbook.md#hawserfollowerslow
   # The path to node 2 loses packets.
   - interval: 5s
     input_series:

@@ -1,7 +1,6 @@
 #include "tools/hawserctl/client.h"
 
 #include <google/protobuf/stubs/common.h>
-#include <google/protobuf/util/json_util.h>
 #include <grpcpp/security/tls_certificate_provider.h>
 #include <grpcpp/security/tls_certificate_verifier.h>
 #include <grpcpp/security/tls_credentials_options.h>
@@ -17,6 +16,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "admin/diagnosis/json_text.h"
 #include "admin/diagnosis/members.h"
 #include "base/read_file.h"
 #include "tools/hawserctl/address.h"
@@ -164,18 +164,7 @@ int Client::Report(const grpc::Status& status) const {
 }
 
 void PrintJson(const google::protobuf::Message& message, bool compact) {
-  google::protobuf::util::JsonPrintOptions options;
-  options.add_whitespace = !compact;
-#if GOOGLE_PROTOBUF_VERSION >= 5026000
-  options.always_print_fields_with_no_presence = true;
-#else
-  options.always_print_primitive_fields = true;
-#endif
-  options.preserve_proto_field_names = true;
-  std::string text;
-  if (!google::protobuf::util::MessageToJsonString(message, &text, options).ok()) text = "{}";
-  std::fputs(text.c_str(), stdout);
-  if (compact) std::fputs("\n", stdout);
+  std::fputs(admin::JsonText(message, compact).c_str(), stdout);
   std::fflush(stdout);
 }
 

@@ -22,6 +22,7 @@ namespace {
 bool IsNews(uint64_t node, const admin::Problem& problem, const admin::Cluster& cluster) {
   switch (problem.about) {
     case admin::Problem::About::kStream:
+    case admin::Problem::About::kFallback:
       return true;
     case admin::Problem::About::kMember:
       // A node that has lost its connections reports all others.
@@ -63,6 +64,7 @@ std::string MemberText(const admin::Member& member, const admin::Cluster& cluste
   }
   const std::string slow = admin::SlowNote(member.delay());
   if (!slow.empty()) absl::StrAppend(&text, " (", slow, ")");
+  if (admin::HasEmulatedRdma(response.list)) text += ", with emulated RDMA";
   if (found && !response.error.empty()) {
     absl::StrAppend(&text, "; no response from its admin server: ", response.error);
   } else if (!response.error.empty() && member.state() != admin::kMemberDown &&

@@ -150,6 +150,7 @@ class PathExamination {
   }
 
   void Choice() {
+    if (stream_.rdma_emulated()) Add(kNote, "RDMA is emulated, so its times are not a NIC's", "");
     if (stream_.link() == admin::LINK_RDMA) {
       if (stream_.rdma_text().empty()) return Add(kOk, "RDMA is used", "");
       return Add(kNote, absl::StrCat("RDMA is used, but ", stream_.rdma_text()), "");
@@ -194,11 +195,12 @@ class PathExamination {
     }
     if (slow.empty()) return;
     Add(kBad, absl::StrCat("the peer ", slow),
-        cause == "network"       ? "compare the bandwidth above with SENT/S in: hawserctl top"
-        : cause == "packet_loss" ? "ip -s link    # on both machines; then look at the switches"
-        : cause == "disk"        ? absl::StrCat("iostat -x 1", node)
-        : cause == "handler"     ? absl::StrCat("top -H -p PID", node)
-                                 : "hawserctl health    # names the cause if this lasts");
+        cause == "network"           ? "compare the bandwidth above with SENT/S in: hawserctl top"
+        : cause == "packet_loss"     ? "ip -s link    # on both machines; then look at the switches"
+        : cause == "disk"            ? absl::StrCat("iostat -x 1", node)
+        : cause == "rejects_appends" ? "read the log messages of both Rafts"
+        : cause == "handler"         ? absl::StrCat("top -H -p PID", node)
+                                     : "hawserctl health    # names the cause if this lasts");
   }
 
   // Explains why the peer has not responded to the large frames of a measurement.

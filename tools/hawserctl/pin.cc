@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "admin/diagnosis/members.h"
+#include "admin/diagnosis/wording.h"
 #include "tools/hawserctl/client.h"
 #include "tools/hawserctl/command.h"
 
@@ -12,15 +13,22 @@ namespace hawser::ctl {
 namespace {
 
 // Sends `request` for the node `argument`. Prints the node and `done` if the call succeeds.
+// `needed` is a link without which the request has no effect yet.
 template <typename Request, typename Response>
 int Send(const ToolFlags& flags, const std::string& argument, Method<Request, Response> method,
-         Request request, const std::string& done) {
+         Request request, std::string done, admin::LinkKind needed = admin::LINK_NONE) {
   admin::StreamList list;
   uint64_t node = 0;
   if (const int error = LookUpNode(flags, argument, &list, &node); error != 0) return error;
   request.set_node(node);
   Response response;
   if (const int error = Call(flags, method, request, &response); error != 0) return error;
+  const admin::Stream* const stream = admin::StreamTo(list, node);
+  if (needed != admin::LINK_NONE && stream != nullptr && !admin::IsLinkUp(*stream, needed)) {
+    const std::string& why =
+        needed == admin::LINK_RDMA ? stream->rdma_text() : stream->state_text();
+    absl::StrAppend(&done, ", which is not up", why.empty() ? "" : ": ", why);
+  }
   std::printf(flags.json ? "{}\n" : "node %s %s\n", admin::NameIn(list, node).c_str(),
               done.c_str());
   return kExitOk;
@@ -59,7 +67,7 @@ int RunPin(const ToolFlags& flags, Arguments arguments) {
     return Complain(kExitUsage, "pin takes a node and grpc or rdma");
   }
   return Send(flags, arguments[0], &Stub::PinStream, request,
-              absl::StrCat("is pinned to ", arguments[1]));
+              absl::StrCat("is pinned to ", arguments[1]), request.link());
 }
 
 }  // namespace hawser::ctl

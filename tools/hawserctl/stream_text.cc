@@ -84,6 +84,29 @@ std::string WishText(const admin::Stream& stream) {
   return text;
 }
 
+// Returns the link in use for a text without the head that LinksNote is part of.
+std::string UsedLinkText(const admin::Stream& stream) {
+  const bool emulated = stream.rdma_emulated() && stream.link() == admin::LINK_RDMA;
+  return absl::StrCat(LinkText(stream.link()), emulated ? " (emulated)" : "");
+}
+
+std::string FallbackText(const admin::Fallback& fallback) {
+  return absl::StrCat(AgeText(fallback.age_ms()), " ago, ",
+                      admin::FallbackCost(fallback.pause_us(), fallback.messages_lost()));
+}
+
+// Returns a line for each stream that has had a fallback.
+std::string FallbacksText(const admin::StreamList& list, size_t columns) {
+  std::string text;
+  for (const admin::Stream& stream : list.streams()) {
+    if (!stream.has_last_fallback()) continue;
+    text += FittingTable({{absl::StrCat("last fallback for node ", admin::NameOf(stream), ": ",
+                                        FallbackText(stream.last_fallback()))}},
+                         columns, {});
+  }
+  return text;
+}
+
 void AppendTraffic(const char* name, const admin::Traffic& traffic, std::string* text) {
   absl::StrAppend(text, name, ": ", admin::Counted(traffic.messages(), "message"), " in ",
                   admin::Counted(traffic.frames(), "frame"), ", ", BytesText(traffic.frame_bytes()),
@@ -217,8 +240,8 @@ std::string PathsText(const admin::Stream& stream) {
   return Table(rows);
 }
 
-// Returns the lines above the table of streams.
-std::string HeadText(const admin::StreamList& list) {
+// Returns the lines above the table of streams. Without `all`, omits that a node does not poll.
+std::string HeadText(const admin::StreamList& list, bool all) {
   const admin::Node& node = list.node();
   const std::string links = admin::LinksNote(list);
   std::string text = absl::StrCat("node ", admin::NameOf(node), " of ", node.cluster_id(),
@@ -226,6 +249,10 @@ std::string HeadText(const admin::StreamList& list) {
                                       ? ", on the connections of its application"
                                       : absl::StrCat(", listening on ", node.listen_address()),
                                   links.empty() ? "" : ", ", links, "\n");
+  const bool polls = node.polling().spin_us() > 0 || node.polling().rdma_spin_us_max() > 0;
+  if (polls || (all && node.has_polling())) {
+    absl::StrAppend(&text, "this node ", admin::PollingNote(node), "\n");
+  }
   const absl::Time now = absl::Now();
   if (admin::HasExpiry(node.certificate_expires_s(), now)) {
     absl::StrAppend(&text, "certificate ", admin::ExpiryText(node.certificate_expires_s(), now),
@@ -292,9 +319,10 @@ std::string StreamsText(const admin::StreamList& list, size_t columns) {
                      absl::StrCat(stream.ledger().lost_total().messages()), WhyText(stream)}));
     if (!rows.back().back().empty()) rows.front().back() = "WHY";
   }
-  return absl::StrCat(HeadText(list), FittingTable(std::move(rows), columns, {"QUEUED", "RTT"}),
-                      MemberProblemsText(list, columns), TransfersText(list, columns),
-                      EndpointsText(list.node(), /*all=*/false));
+  return absl::StrCat(HeadText(list, /*all=*/false),
+                      FittingTable(std::move(rows), columns, {"QUEUED", "RTT"}),
+                      FallbacksText(list, columns), MemberProblemsText(list, columns),
+                      TransfersText(list, columns), EndpointsText(list.node(), /*all=*/false));
 }
 
 std::string WideStreamsText(const admin::StreamList& list, size_t columns) {
@@ -310,10 +338,10 @@ std::string WideStreamsText(const admin::StreamList& list, size_t columns) {
                      absl::StrCat(stream.sent().messages()), SavedText(stream.sent()),
                      absl::StrCat(stream.ledger().lost_total().messages()),
                      absl::StrCat(stream.upgrades(), "/", stream.fallbacks()),
-                     absl::StrCat(stream.link_reason(), WishText(stream))}));
+                     absl::StrCat(admin::LinkReasonNote(stream), WishText(stream))}));
   }
-  return absl::StrCat(HeadText(list), Table(rows), TransfersText(list, columns),
-                      EndpointsText(list.node(), /*all=*/true));
+  return absl::StrCat(HeadText(list, /*all=*/true), Table(rows), FallbacksText(list, columns),
+                      TransfersText(list, columns), EndpointsText(list.node(), /*all=*/true));
 }
 
 std::string StreamText(const admin::Stream& stream) {
@@ -323,10 +351,13 @@ std::string StreamText(const admin::Stream& stream) {
       stream.provisional() ? " (provisional)" : "", ", dialed at ",
       stream.addresses().empty() ? "no address" : absl::StrJoin(stream.addresses(), ", "), "\n",
       "state: ", StateText(stream), ", for ", AgeText(admin::StateAgeMs(stream)), "\n");
-  absl::StrAppend(&text, "link: ", LinkText(stream.link()), ", ", stream.link_state(), " for ",
-                  AgeText(stream.link_age_ms()), ": ", stream.link_reason(), WishText(stream),
-                  "\n");
+  absl::StrAppend(&text, "link: ", UsedLinkText(stream), " for ", AgeText(stream.link_age_ms()),
+                  ", ", stream.link_state(), ": ", stream.link_reason(), WishText(stream), "\n");
   if (!stream.rdma_text().empty()) absl::StrAppend(&text, "rdma: ", stream.rdma_text(), "\n");
+  if (stream.has_last_fallback()) {
+    absl::StrAppend(&text, "last fallback: ", FallbackText(stream.last_fallback()), ": ",
+                    stream.last_fallback().cause(), "\n");
+  }
   absl::StrAppend(&text, PathsText(stream));
   AppendLinks(stream, &text);
   absl::StrAppend(&text, "epochs: sent ", stream.send_epoch(), ", received ",
@@ -362,7 +393,7 @@ std::string StreamText(const admin::Stream& stream) {
 }
 
 std::string ChangeText(const admin::Stream& stream) {
-  std::string link = LinkText(stream.link());
+  std::string link = UsedLinkText(stream);
   if (!admin::IsGrpcOnly(stream)) {
     absl::StrAppend(&link, "  ", stream.link_state(), ": ", stream.link_reason());
   }

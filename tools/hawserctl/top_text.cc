@@ -166,7 +166,8 @@ std::string TopText(const admin::StreamList& before, const admin::StreamList& af
          SlowCell(stream.delay())});
   }
   std::string text = absl::StrCat(
-      "node ", admin::NameOf(after.node()), " of ", after.node().cluster_id(), "\n",
+      "node ", admin::NameOf(after.node()), " of ", after.node().cluster_id(),
+      admin::HasEmulatedRdma(after) ? ", with emulated RDMA" : "", "\n",
       FittingTable(std::move(rows), columns,
                    {"RECEIVED/S", "MESSAGES/S", "SENT/S", "P99", "LOST", "RTT P50", "LINK"}));
   text += FollowersText(after, columns);

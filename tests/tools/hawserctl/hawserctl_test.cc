@@ -164,7 +164,7 @@ TEST_F(HawserctlTest, FlagsAreReadFromFile) {
 }
 
 TEST_F(HawserctlTest, PinAndReleaseChangeTheStream) {
-  Expect(Run(absl::StrCat("pin 2 grpc ", Token())), 0, "node 2 is pinned to grpc");
+  Expect(Run(absl::StrCat("pin 2 grpc ", Token())), 0, "node 2 is pinned to grpc\n");
   Expect(Run("watch --counters --updates=2"), 0, "[pinned to grpc]");
   Expect(Run(absl::StrCat("pin 2 --release ", Token())), 0, "node 2 is released");
   Expect(Run(absl::StrCat("release 2 ", Token())), 0, "node 2 is released");
@@ -201,6 +201,7 @@ TEST_F(HawserctlTest, DrainAndResumeChangeTheStream) {
   Expect(Run(absl::StrCat("drain 2 ", Token())), 0, "node 2 is being drained");
   ASSERT_TRUE(pair_.raft_a.WaitFor([&](const Recorded& seen) { return !seen.downs.empty(); }));
   Expect(Run("watch --counters --updates=2"), 0, "[drained]");
+  Expect(Run(absl::StrCat("pin 2 grpc ", Token())), 0, "pinned to grpc, which is not up");
   Expect(Run(absl::StrCat("resume 2 ", Token())), 0, "node 2 is resumed");
   EXPECT_TRUE(pair_.raft_a.WaitFor([&](const Recorded& seen) { return seen.up.size() == 2; }));
   Expect(Run("drain"), 2, "drain takes one node");

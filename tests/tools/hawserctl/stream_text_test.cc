@@ -31,6 +31,26 @@ admin::Stream AStream() {
   return stream;
 }
 
+TEST(StreamTextTest, FallbackKeepsItsCauseAndCostDuringARetry) {
+  admin::StreamList list;
+  list.mutable_node()->mutable_polling()->set_rdma_spin_us_max(50);
+  admin::Stream& stream = *list.add_streams() = AStream();
+  stream.set_rdma_emulated(true);
+  EXPECT_TRUE(absl::StrContains(StreamText(stream), "link: rdma (emulated) for 2h, on_rdma"));
+  stream.set_link(admin::LINK_GRPC);
+  stream.set_link_reason("an rdma link is being made");
+  stream.mutable_last_fallback()->set_age_ms(stream.link_age_ms());
+  stream.mutable_last_fallback()->set_pause_us(210000);
+  stream.mutable_last_fallback()->set_cause("cut");
+  for (const std::string& text : {StreamsText(list, 0), WideStreamsText(list, 0)}) {
+    for (const char* part :
+         {"with emulated RDMA\nthis node polls for up to 50 us", "rdma failed: cut\n",
+          "node 2: 2h ago, paused 210.0 ms, lost 0 messages\n"}) {
+      EXPECT_TRUE(absl::StrContains(text, part)) << text;
+    }
+  }
+}
+
 TEST(StreamTextTest, TableColumnsAreAligned) {
   EXPECT_EQ(Table({{"A", "B"}, {"long", "x"}}), "A     B\nlong  x\n");
   EXPECT_EQ(Table({}), "");
