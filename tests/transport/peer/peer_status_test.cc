@@ -168,8 +168,8 @@ TEST_F(PeerStatusTest, RetriesResetNeitherTheCauseNorTheAgeOfTheLink) {
 
 TEST_F(PeerStatusTest, CostOfAFallbackIncludesTheTimeToNoticeIt) {
   EXPECT_EQ(A().last_fallback.number, 0u);
-  cluster_.network.Stall(Rdma(1), Rdma(2), true);
-  cluster_.network.Stall(Rdma(2), Rdma(1), true);
+  cluster_.network.SetDelay(Rdma(1), Rdma(2), 10000 * kMs);
+  cluster_.network.SetDelay(Rdma(2), Rdma(1), 10000 * kMs);
   const int64_t begin_ms = cluster_.now_ms();
   Append(3);
   ASSERT_TRUE(Uses(LinkKind::kGrpc));
