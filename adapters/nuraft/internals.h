@@ -3,8 +3,8 @@
 
 // Contains every use of protected members of nuraft::raft_server. No public method lets a follower
 // grant or request a pre-vote before its election timeout, or reaches a leader's record of a
-// follower, or does the work of its threads. voter_test.cc, large_test.cc, conflicts_test.cc and
-// manager_test.cc in tests/adapters/nuraft check their effects.
+// follower, or does the work of its threads. voter_test.cc, large_test.cc, conflicts_test.cc,
+// empty_appends_test.cc and manager_test.cc in tests/adapters/nuraft check their effects.
 
 #include <algorithm>
 #include <cstddef>
@@ -144,6 +144,24 @@ class NuRaftInternals {
     peer->set_next_log_idx(index + 2);
   }
 
+  // Takes back an empty `append` that NuRaft is passing to a client, as peer::send_req does without
+  // a client. Returns false if the follower lacks entries, or if NuRaft relies on the append.
+  bool Withdraw(const ::nuraft::req_msg& append) {
+    ::nuraft::peer* const peer = FindPeer(append.get_dst());
+    if (peer == nullptr || append.get_last_log_idx() < server_.*&Access::precommit_index_) {
+      return false;
+    }
+    // A leaving server counts as notified from here on. A leader that yields would resign as soon
+    // as its successor is free, and cancel the writes that it has just committed.
+    if (server_.*&Access::srv_to_leave_ != nullptr || server_.*&Access::write_paused_) return false;
+    // If the leader alone is a quorum, SendAppends announces only the commits that it causes.
+    if ((server_.*&Access::get_quorum_for_commit)() == 0) return false;
+    // In stream mode, only another request can have made the peer busy.
+    if (peer->get_last_streamed_log_idx() > 0) return !peer->is_busy();
+    peer->set_free();
+    return true;
+  }
+
   // Drops the snapshot, if any, that this server was sending to `follower`.
   void DropSnapshot(int32_t follower) {
     ::nuraft::peer* const peer = FindPeer(follower);
@@ -183,6 +201,7 @@ class NuRaftInternals {
     using raft_server::my_priority_;
     using raft_server::out_of_log_range_;
     using raft_server::peers_;
+    using raft_server::precommit_index_;
     using raft_server::request_prevote;
     using raft_server::reset_srv_to_leave;
     using raft_server::sm_commit_paused_;
@@ -192,6 +211,7 @@ class NuRaftInternals {
     using raft_server::target_priority_;
     using raft_server::term_for_log;
     using raft_server::update_target_priority;
+    using raft_server::write_paused_;
 
     // Completes the writes that track_peers_sm_commit_idx_ holds back. NuRaft 3.0.0 lacks it.
     template <typename Self, typename = decltype(&Self::scan_sm_commit_and_notify)>

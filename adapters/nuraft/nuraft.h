@@ -35,6 +35,7 @@
 #include "adapters/nuraft/context.h"  // IWYU pragma: export
 #include "adapters/nuraft/internal/appends.h"
 #include "adapters/nuraft/internal/content.h"
+#include "adapters/nuraft/internal/empty_appends.h"
 #include "adapters/nuraft/internal/forwards.h"
 #include "adapters/nuraft/internal/large_requests.h"
 #include "adapters/nuraft/internal/large_responses.h"
@@ -138,6 +139,9 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   // batch of commits takes less than 50 us, and otherwise on another one, but never on two at once.
   // Nothing is committed after stop. Do not use it for servers of ForGroup, which would wait for
   // each other.
+  //
+  // A leader with this manager also sends no needless empty append (empty_appends.h). Such a
+  // request gets no result, although NuRaft raises SentAppendEntriesReq for it.
   ::nuraft::global_mgr* manager() { return manager_.get(); }
 
   // Connects to the servers in the configuration of `server`, and passes requests to it. If
@@ -217,7 +221,8 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
       if (peer_ != nullptr) owner_->peers_.Release(peer_);
     }
 
-    // Sends `request`. `when_done` is called once, with a response or an exception.
+    // Sends `request`. `when_done` is called once, with a response or an exception, unless the
+    // request is an empty append that is withdrawn.
     void send(::nuraft::ptr<::nuraft::req_msg>& request, ::nuraft::rpc_handler& when_done,
               uint64_t timeout_ms) override {
       const auto refuse = [&](const char* why) { owner_->Refuse(group_, request, when_done, why); };
@@ -230,6 +235,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
       if (FollowsLoss(peer, *request)) {
         return refuse("the connection was lost after the last append");
       }
+      if (Withdraws(request.get())) return;
       owner_->Send(group_, peer, channel_, executor_, request, when_done, timeout_ms);
     }
 
@@ -260,6 +266,14 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
       return last.has_value() && last->term == now.term && last->losses != now.losses;
     }
 
+    // Returns true if `request` is an empty append that NuRaftEmptyAppends has taken back.
+    bool Withdraws(::nuraft::req_msg* request) {
+      if (request->get_type() != ::nuraft::append_entries_request) return false;
+      if (owner_->migrates_) return false;  // This client does not see all appends.
+      const auto server = owner_->servers_.ManagedBy(owner_->manager(), group_);
+      return server != nullptr && empty_appends_.Withdraws(server, owner_->manager(), request);
+    }
+
     struct LastAppend {
       uint64_t term;
       uint64_t losses;
@@ -271,6 +285,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     const NuRaftExecutor executor_;
     const uint64_t id_;
     const std::shared_ptr<NuRaftChannel> channel_ = std::make_shared<NuRaftChannel>();
+    NuRaftEmptyAppends empty_appends_;
     std::mutex mu_;
     NuRaftPeers::Peer* peer_ = nullptr;      // Null before the first request. Guarded by mu_.
     std::optional<LastAppend> last_append_;  // Guarded by mu_.

@@ -13,6 +13,7 @@
 #include <mutex>
 
 #include "absl/strings/str_cat.h"
+#include "adapters/nuraft/internal/empty_appends.h"
 #include "adapters/nuraft/internal/loop.h"
 #include "adapters/nuraft/internals.h"
 #include "base/log.h"
@@ -98,9 +99,14 @@ class NuRaftManager final : public ::nuraft::global_mgr,
       const std::lock_guard<std::recursive_mutex> lock(server->running[kind]);
       if (!server->open || NuRaftInternals::HasEnded(*server->raft)) return;
       server->requested[kind] = false;
-      if (kind == NuRaftLoop::kRaft) return NuRaftInternals::SendAppends(server->raft);
+      if (kind == NuRaftLoop::kRaft) return SendAppends(server->raft);
       if (!Commit(server->raft)) Request(server, kind);
     });
+  }
+
+  static void SendAppends(::nuraft::raft_server* server) {
+    const NuRaftEmptyAppends::Occasion occasion(server, NuRaftEmptyAppends::Occasion::kManager);
+    NuRaftInternals::SendAppends(server);
   }
 
   // Calls NuRaftInternals::Commit. Like NuRaft's thread, ends the process after an exception.

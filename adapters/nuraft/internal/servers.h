@@ -121,6 +121,16 @@ class NuRaftServers {
     return configurations;
   }
 
+  // Returns the server of `group` if it uses `manager`, and otherwise null.
+  ::nuraft::ptr<::nuraft::raft_server> ManagedBy(const ::nuraft::global_mgr* manager,
+                                                 GroupId group) const {
+    const std::lock_guard<std::mutex> lock(mu_);
+    const auto found = members_.find(group);
+    if (found == members_.end() || found->second.server == nullptr) return nullptr;
+    const ::nuraft::context& context = NuRaftInternals::ContextOf(found->second.server.get());
+    return context.custom_global_mgr_ == manager ? found->second.server : nullptr;
+  }
+
   // Returns the parameters of the server of `group`, or nothing if the group has no server.
   std::optional<::nuraft::raft_params> Parameters(GroupId group) const {
     const ::nuraft::ptr<::nuraft::raft_server> server = Find(group).server;

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "adapters/nuraft/internal/conflicts.h"
+#include "adapters/nuraft/internal/empty_appends.h"
 #include "adapters/nuraft/internals.h"
 
 namespace hawser {
@@ -49,6 +50,8 @@ class NuRaftTermGuard {
       NuRaftInternals raft(server.get());
       if (Counts(*server, raft, sent, /*failed=*/response == nullptr)) {
         if (response != nullptr) FollowHint(*server, &raft, sent, response.get());
+        if (!OnlyAcknowledges(response)) return when_done(response, error);
+        const Occasion occasion(server.get(), Occasion::kAcknowledgement);
         return when_done(response, error);
       }
       // NuRaft would keep the cursor of the snapshot open until the server leads again.
@@ -62,6 +65,7 @@ class NuRaftTermGuard {
  private:
   using Response = ::nuraft::ptr<::nuraft::resp_msg>;
   using Error = ::nuraft::ptr<::nuraft::rpc_exception>;
+  using Occasion = NuRaftEmptyAppends::Occasion;
 
   struct Sent {
     ::nuraft::msg_type type;
@@ -73,6 +77,13 @@ class NuRaftTermGuard {
   // Unlike is_leader, includes a new leader that waits for its state machine.
   static bool Leads(const ::nuraft::raft_server& server) {
     return server.get_leader() == server.get_id();
+  }
+
+  // True if `response` accepts an append and has no context. In a context, a follower reports its
+  // state machine, which NuRaft polls with empty appends.
+  static bool OnlyAcknowledges(const Response& response) {
+    return response != nullptr && response->get_type() == ::nuraft::append_entries_response &&
+           response->get_accepted() && response->get_ctx() == nullptr;
   }
 
   // Returns true if NuRaft may act on the result of `sent`.

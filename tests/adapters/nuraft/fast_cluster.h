@@ -97,6 +97,7 @@ class NuRaftFastElectionTest : public testing::Test {
     if (id <= static_cast<int>(processes_.size())) process(id).machines.push_back(machine);
     nuraft::raft_server::init_options init;
     init.skip_initial_election_timeout_ = true;
+    init.raft_callback_ = callback_;
     auto* const context = NewNuRaftContext(NewState(id), machine, connector, nullptr, params_);
     if (uses_manager_) context->custom_global_mgr_ = process(id).transport->manager();
     auto raft = std::make_shared<nuraft::raft_server>(context, init);
@@ -136,6 +137,7 @@ class NuRaftFastElectionTest : public testing::Test {
   // votes.
   std::vector<int> priorities_ = {1, 1, 0};
   std::function<void(MemoryState*)> prepare_ = [](MemoryState*) {};
+  nuraft::cb_func::func_type callback_;
   int learner_ = 0;
   int groups_ = 1;
   bool uses_manager_ = false;
