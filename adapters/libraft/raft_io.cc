@@ -76,6 +76,7 @@ class RaftIo {
   void OnDiskFailure(absl::string_view why);
   void Withdraw();
   void ContinueClosing();
+  void OnTick();
   void StopNetwork();
   void CloseDisk();
   bool takes_part() const { return close_callback_ == nullptr && !network_.has_failed(); }
@@ -216,6 +217,21 @@ void RaftIo::SkipSleep() {
   uv_idle_start(&idle_, [](uv_idle_t* idle) { uv_idle_stop(idle); });
 }
 
+void RaftIo::OnTick() {
+  if (!takes_part()) return;
+  network_.BeforeTick();
+#ifdef HAWSER_LIBRAFT_0_22
+  // A follower that has not responded between two ticks leaves the pipeline, and the next write
+  // then waits for a tick. Each tick therefore sends a heartbeat, even soon after an append.
+  unsigned& heartbeat_ms = static_cast<raft*>(outer_->data)->heartbeat_timeout;
+  const unsigned usual_ms = std::exchange(heartbeat_ms, 0);
+  tick_(outer_);
+  if (heartbeat_ms == 0) heartbeat_ms = usual_ms;  // A callback can have set another value.
+#else
+  tick_(outer_);
+#endif
+}
+
 int RaftIo::Start(unsigned msecs, raft_io_tick_cb tick, raft_io_recv_cb receive) {
   tick_ = tick;
   SetErrorMessage(disk(), "");  // Loading leaves a message even if it succeeds.
@@ -226,12 +242,7 @@ int RaftIo::Start(unsigned msecs, raft_io_tick_cb tick, raft_io_recv_cb receive)
   }
   receive_ = receive;
   if (const int status = WatchTransport(); status != 0) return status;
-  const auto on_tick = [](raft_io* disk) {
-    RaftIo* const self = OwnerOf(disk);
-    if (!self->takes_part()) return;
-    self->network_.BeforeTick();
-    self->tick_(self->outer_);
-  };
+  const auto on_tick = [](raft_io* disk) { OwnerOf(disk)->OnTick(); };
   // raft_uv has no connection and never calls the receive callback.
   const int status = disk_.io.start(disk(), msecs, on_tick, [](raft_io*, raft_message*) {});
   network_.disk_capacity()->ReadSegmentSize(directory_);

@@ -48,6 +48,30 @@ TEST_F(RaftClusterTest, CommandsSurviveRestartOfAllServers) {
 }
 
 #ifdef HAWSER_LIBRAFT_0_22
+TEST_F(RaftClusterTest, OccasionalWritesAreSentWithoutWaitingForATick) {
+  MakeCluster({});
+  RaftNode* const leader = AwaitLeader();
+  ASSERT_NE(leader, nullptr);
+  Commit(leader, 1);
+  const unsigned tick_ms = leader->server()->heartbeat_timeout;
+  ASSERT_GT(tick_ms, 0u);
+  const auto sent = [&] {
+    return TransportOf(leader->io())->Describe().peers[0].ledger.accepted.bytes;
+  };
+  // A stall of the machine can end the pipeline too, but libraft alone delays every second write.
+  const std::string command(1024, 'x');
+  int in_a_row = 0;
+  for (size_t applied = 1; applied <= 30 && in_a_row < 4; ++applied) {
+    loop_.RunUntil([] { return false; }, absl::Milliseconds(2.3 * tick_ms));
+    const uint64_t before = sent();
+    ASSERT_TRUE(leader->Apply(command));
+    uv_run(loop_.get(), UV_RUN_NOWAIT);
+    in_a_row = sent() >= before + command.size() ? in_a_row + 1 : 0;
+    ASSERT_TRUE(loop_.RunUntil([&] { return leader->applied().size() > applied; }));
+  }
+  EXPECT_EQ(in_a_row, 4);
+}
+
 TEST_F(RaftClusterTest, LeaderRefusesEntriesWhileMajorityHasFullDisks) {
   MakeCluster({});
   RaftNode* const leader = AwaitLeader();
