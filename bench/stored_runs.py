@@ -69,9 +69,11 @@ def _rafts(short: bool) -> Iterator[Run]:
     for raft in ("hashicorp", "etcd"):
         yield _compare("compression", raft, ("slow link*",),
                        f"--seconds={0.5 if short else 2} {rounds}")
+    turns = "--card=$MEMBERS/libhawser_card.so" + " --starts=1 --rounds=5" * short
     for raft in RAFTS:
-        yield _compare("rates", raft, (*_RATES_OF_ALL, *_FURTHER_RATES.get(raft, ())),
-                       "--card=$MEMBERS/libhawser_card.so" + " --starts=1 --rounds=5" * short)
+        yield _compare("rates", raft, (*_RATES_OF_ALL, *_FURTHER_RATES.get(raft, ())), turns)
+    for raft in ("nuraft", "libraft"):
+        yield _compare("syncs", raft, ("sync of 0.1 ms*",), turns)
     yield _compare("runs", "hashicorp", ("TLS, snapshot", "10 ms, raft-boltdb, 64 clients"),
                    f"--seconds=0.5 --rounds={1 if short else 5}")
     for raft, pattern in _RECOVERIES.items():

@@ -107,7 +107,7 @@ class ContestsTest(unittest.TestCase):
     def test_wrong_text_is_refused(self):
         for text in ("client=8", "clients", "clients=0", "log=tape", "entry_bytes=4",
                      "queue=none", "entries=orders", "kind=slow_link", "sync_ms=1", "members=1",
-                     "placement=any"):
+                     "placement=any", "parallel=1"):
             with self.subTest(text), self.assertRaises(ValueError):
                 contests.parse(text)
 

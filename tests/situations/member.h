@@ -42,9 +42,10 @@ inline std::string FromEnvironment(const char* name) {
 }
 
 // Returns the time that the driver adds to each sync of a measured log.
-inline uint64_t SyncDelayMs() {
-  static const uint64_t ms = std::strtoull(FromEnvironment("MEMBER_SYNC_MS").c_str(), nullptr, 10);
-  return ms;
+inline std::chrono::microseconds SyncDelay() {
+  static const std::chrono::duration<double, std::milli> delay(
+      std::strtod(FromEnvironment("MEMBER_SYNC_MS").c_str(), nullptr));
+  return std::chrono::round<std::chrono::microseconds>(delay);
 }
 
 // Reports the fields of an applied entry, if the driver compares them. Thread-safe.

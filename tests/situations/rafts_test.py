@@ -169,7 +169,7 @@ class Nuraft(Adapter):
 class Libraft(Adapter):
     raft, programs = "libraft", "tests/situations/programs"
     soak_flags, soak_properties = ("--seed=23",), "fast_election=direct.*memory_bytes_max"
-    contest_flags, compared = (CARD,), ("stock", "stock again", "gRPC", "RDMA")
+    contest_flags, compared = (CARD,), (*Adapter.compared, "RDMA")
 
     def pauses(self, command: str, *arguments: str) -> list[dict]:
         results = Path(self.scratch, "pauses.json")

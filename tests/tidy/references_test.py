@@ -106,6 +106,15 @@ class ReferencesTest(unittest.TestCase):
                            r"\1 1234 (9999) ")
         self.assertIn("`fast_election=direct` | 1,234 ms (at most 9,999) |", readme)
 
+    def test_synced_logs_are_compared_with_the_tuned_transport(self) -> None:
+        page = page_with(
+            "bench/RESULTS.md", "syncs_nuraft", r"(?s)\| contest .*",
+            "| contest | transport | ratio (range) |\n|---|\n"
+            "| 8 clients | stock, tuned | 2.0 (2.00 to 2.00) |\n"
+            "| 8 clients | gRPC | 1.7 (1.60 to 1.80) |\n"
+            "| 8 clients | RDMA | 2.5 (2.40 to 2.60) |\n")
+        self.assertIn("| NuRaft: 8 clients | 0.80 to 0.90 | 1.20 to 1.30 |", page)
+
     def test_readme_compares_with_the_faster_stock_transport(self) -> None:
         for tuned, ours, expected in (
                 ("1.2 (1.10 to 1.25)", "2.1 (2.00 to 2.20)", "1.60 to 2.00"),

@@ -3,8 +3,8 @@
 import re
 
 from reference_features import added_bytes
-from reference_rafts import RAFTS, needless_elections, wait
-from stored_results import FIRST, Read, Row, caveat, first_cell, load, table, whole
+from reference_rafts import RAFTS, gain, needless_elections, wait
+from stored_results import FIRST, Read, caveat, first_cell, load, table, whole
 
 # The workload and the transport of each column.
 _RATES = {"emulated RDMA, 1 client": ("2 members, 1 client", "RDMA"),
@@ -12,30 +12,10 @@ _RATES = {"emulated RDMA, 1 client": ("2 members, 1 client", "RDMA"),
           "gRPC, 1 client": ("2 members, 1 client", "gRPC")}
 
 
-def _gain(rows: list[Row], workload: str, transport: str) -> str:
-    """Returns the range of a rate divided by that of the faster stock transport, tuned or not.
-
-    The stored ratios all refer to the untuned transport. Each end of the range is divided by the
-    opposite end of the tuned transport's range, so the result has the uncertainty of both.
-    """
-    cells = {row["transport"]: row.get("ratio (range)", "")
-             for row in rows if row["contest"] == workload}
-    ours, tuned = (re.search(r"([\d.]+) to ([\d.]+)", cell)
-                   for cell in (cells[transport], cells.get("stock, tuned", "1 to 1")))
-    if not ours or not tuned:
-        return "not resolved"
-    low = round(float(ours[1]) / max(1, float(tuned[2])), 2)
-    high = round(float(ours[2]) / max(1, float(tuned[1])), 2)
-    span = f"{low:.2f} to {high:.2f}"
-    # A rate within the noise of the untuned transport can still lose to the tuned one.
-    is_noise = "not resolved" in cells[transport] and not high < min(1, float(ours[2]))
-    return f"not resolved ({span})" if is_noise or low <= 1 <= high else span
-
-
 def rdma(read: Read) -> str:
     results = {title: load(read, f"rates_{name}") for name, title in reversed(RAFTS.items())}
     return table(("commit rate, Hawser / stock", *_RATES), (
-        [title, *(_gain(result.tables[0], *column) for column in _RATES.values())]
+        [title, *(gain(result.tables[0], *column) for column in _RATES.values())]
         for title, result in results.items())) + caveat(*results.values())
 
 

@@ -60,6 +60,26 @@ def _rates(results: list[tuple[str, Stored]], of_pairs: bool) -> str:
             f"</details>\n{footer(*(result for _, result in results))}")
 
 
+def gain(rows: list[Row], workload: str, transport: str) -> str:
+    """Returns the range of a rate divided by that of the faster stock transport, tuned or not.
+
+    The stored ratios all refer to the untuned transport. Each end of the range is divided by the
+    opposite end of the tuned transport's range, so the result has the uncertainty of both.
+    """
+    cells = {row["transport"]: row.get("ratio (range)", "")
+             for row in rows if row["contest"] == workload}
+    ours, tuned = (re.search(r"([\d.]+) to ([\d.]+)", cell)
+                   for cell in (cells[transport], cells.get("stock, tuned", "1 to 1")))
+    if not ours or not tuned:
+        return "not resolved"
+    low = round(float(ours[1]) / max(1, float(tuned[2])), 2)
+    high = round(float(ours[2]) / max(1, float(tuned[1])), 2)
+    span = f"{low:.2f} to {high:.2f}"
+    # A rate within the noise of the untuned transport can still lose to the tuned one.
+    is_noise = "not resolved" in cells[transport] and not high < min(1, float(ours[2]))
+    return f"not resolved ({span})" if is_noise or low <= 1 <= high else span
+
+
 def rates(read: Read) -> str:
     results = _load_all(read, "rates", (name for name in RAFTS if name != "libraft"))
     return _rates([*results.items(), *_load_all(read, "runs", ("hashicorp",)).items()],
@@ -68,6 +88,17 @@ def rates(read: Read) -> str:
 
 def libraft(read: Read) -> str:
     return _rates(list(_load_all(read, "rates", ("libraft",)).items()), of_pairs=False)
+
+
+def syncs(read: Read) -> str:
+    results = _load_all(read, "syncs", ("libraft", "nuraft"))
+    links = ("gRPC", "RDMA")
+    gains = table(("commit rate, Hawser / the faster stock transport", *links), (
+        [f"{raft}: {workload}", *(gain(result.tables[0], workload, link) for link in links)]
+        for raft, result in results.items()
+        for workload in dict.fromkeys(row["contest"] for row in result.tables[0])))
+    return (f"{gains}\nThe next table divides the same rates by that of the untuned transport.\n\n"
+            + _rates(list(results.items()), of_pairs=False))
 
 
 def over_card(read: Read) -> str:

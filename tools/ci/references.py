@@ -37,6 +37,7 @@ SECTIONS: dict[str, dict[str, Callable[[Read], str]]] = {
                          "recovery": reference_rafts.recovery,
                          "raft_rates": reference_rafts.rates,
                          "libraft": reference_rafts.libraft,
+                         "syncs": reference_rafts.syncs,
                          "draws": reference_rafts.draws,
                          "pauses": reference_rafts.waits,
                          "card": reference_features.card,

@@ -18,7 +18,7 @@ import (
 
 const (
 	requestTimeout = 10 * time.Second
-	// deepPipeline is how many appends the transport "tuned" has in flight. The default is 2.
+	// deepPipeline is how many appends the transport "tuned" has in flight on a long path. The default is 2.
 	deepPipeline = 128
 )
 
@@ -58,6 +58,10 @@ func newTransport(c commandLine) raft.Transport {
 	// With the default depth, the stock pipeline can block for ever after a rejection. Only measurements keep it.
 	if c.transport == "tuned" || (c.transport == "own" && logKind == "") {
 		config.MaxRPCsInFlight = deepPipeline
+	}
+	// On a short path, larger batches gain more than a pipeline.
+	if c.transport == "tuned" && os.Getenv("MEMBER_LONG_PATH") == "" {
+		config.MaxRPCsInFlight = 1
 	}
 	advertised := must(net.ResolveTCPAddr("tcp", c.address))
 	if tlsDirectory != "" {

@@ -178,6 +178,21 @@ class Member {
   bool has_stopped_ = false;
 };
 
+// Sets TCP_NODELAY on the connections that `tcp` opens, which carry all messages of this server.
+void ConnectWithoutDelay(raft_uv_transport* tcp) {
+  static const auto connect = tcp->connect;
+  static raft_uv_connect_cb on_connected;  // raft_uv has only one.
+  tcp->connect = [](raft_uv_transport* transport, raft_uv_connect* request, raft_id id,
+                    const char* address, raft_uv_connect_cb callback) {
+    on_connected = callback;
+    const auto tune = [](raft_uv_connect* ended, uv_stream_t* stream, int status) {
+      if (status == 0) uv_tcp_nodelay(reinterpret_cast<uv_tcp_t*>(stream), 1);
+      on_connected(ended, stream, status);
+    };
+    return connect(transport, request, id, address, tune);
+  };
+}
+
 void Member::OpenIo() {
   const char* const directory = command_line_.directory.c_str();
   raft_io* disk = &io_;
@@ -193,9 +208,10 @@ void Member::OpenIo() {
     libraft::SetVersion(&tcp_);
     raft_uv_tcp_init(&tcp_, loop_);
     raft_uv_tcp_set_bind_address(&tcp_, command_line_.listen_address().c_str());
+    if (command_line_.is_tuned) ConnectWithoutDelay(&tcp_);
     if (raft_uv_init(&io_, loop_, directory, &tcp_) != 0) Die(io_.errmsg);
   }
-  disk_.Install(disk, loop_, SyncDelayMs());
+  disk_.Install(disk, loop_, SyncDelay());
   if (command_line_.log == "memory") memory_log_.Install(disk, loop_);
 }
 

@@ -25,8 +25,9 @@ class Contest:
     queue: str = "network"  # and where the queue of each uplink is; or "kernel".
     members: int = 3
     placement: str = "split"  # For contests that take turns: the leader has a core of its own.
-    sync_ms: int = 0  # With log=disk: the files are in memory, and each sync takes this time.
+    sync_ms: float = 0  # With log=disk: the files are in memory, and each sync takes this time.
     asynchronous: int = 0  # 1 gives NuRaft's clients handlers instead of threads.
+    parallel: int = 0  # With log=disk: 1 turns NuRaft's parallel_log_appending_ on.
 
     def takes_turns(self) -> bool:
         """True unless pauses would change the result, as they do on a long or slow path."""
@@ -42,6 +43,7 @@ class Raft:
     log_is_always_in_files: bool = False
     own_has_tls: bool = True
     can_delay_syncs: bool = True  # The member knows MEMBER_SYNC_MS.
+    has_short_syncs: bool = False  # MEMBER_SYNC_MS can have a fraction.
     renews_connections: bool = True  # New certificates cause new connections.
     takes_entries: bool = False  # The member knows MEMBER_ENTRIES.
     has_zstd: bool = False  # The member has its own transport with a zstd stream.
@@ -60,6 +62,8 @@ def parse(text: str) -> Contest:
         raise ValueError("log is memory or disk")
     if contest.sync_ms < 0 or contest.sync_ms and contest.log != "disk":
         raise ValueError("sync_ms is at least 0, and needs log=disk")
+    if contest.parallel and contest.log != "disk":
+        raise ValueError("parallel needs log=disk")
     if contest.placement not in PLACEMENTS or not 2 <= contest.members <= 5:
         raise ValueError(f"placement is one of {', '.join(PLACEMENTS)}, and members is 2 to 5")
     if contest.queue not in ("network", "kernel"):
@@ -86,6 +90,8 @@ _PAIR = (Contest("2 members, 1 client", members=2),
          Contest("2 members, 64 clients", members=2, clients=64))
 _SMALL_WRITES = (*_PAIR, *_writes("", (1, 16, 64)))
 _SYNC = Contest("2 members, sync of 1 ms, 1 client", members=2, log="disk", sync_ms=1)
+_SHORT_SYNCS = tuple(replace(each, sync_ms=0.1, parallel=1)
+                     for each in _writes("sync of 0.1 ms, ", (1, 64), log="disk"))
 _SNAPSHOT = Contest("snapshot", "snapshot", snapshot_mib=256)
 _SLOW_LINKS = (slow_link("orders"), slow_link("objects"))
 _RECOVERY = Contest("recovery", "recovery", entry_bytes=1024, snapshot_mib=16, round_trip_ms=2,
@@ -122,10 +128,12 @@ RAFTS = {
         _SNAPSHOT,
         *_writes("1 ms, disk, ", (16,), log="disk", round_trip_ms=1),
         *_COMMON)),
-    "nuraft": Raft("asio", can_be_tuned=True, contests=(
+    "nuraft": Raft("asio", can_be_tuned=True, has_short_syncs=True, contests=(
         *_SMALL_WRITES,
+        Contest("2 members, 1 asynchronous client", members=2, asynchronous=1),
         Contest("2 members, 64 asynchronous clients", members=2, clients=64, asynchronous=1),
         _SYNC,
+        *_SHORT_SYNCS,
         *_writes("disk, ", (1, 16), 256, "disk"),
         *_writes("1 ms, disk, ", (16,), 256, "disk", round_trip_ms=1),
         *_COMMON)),
@@ -135,9 +143,10 @@ RAFTS = {
         *_writes("1 ms, disk, ", (16,), 256, "disk", round_trip_ms=1),
         *_SLOW_LINKS,
         *_COMMON), can_delay_syncs=False, renews_connections=False, takes_entries=True),
-    "libraft": Raft("libuv", own_has_tls=False, contests=(
+    "libraft": Raft("libuv", can_be_tuned=True, has_short_syncs=True, own_has_tls=False, contests=(
         *_SMALL_WRITES,
         _SYNC,
+        *_SHORT_SYNCS,
         *_writes("4 KiB, ", (1, 64), 4096),
         *_writes("1 ms, disk, ", (16,), log="disk", round_trip_ms=1),
         *_COMMON)),

@@ -67,9 +67,13 @@ def new_cluster(setup: Setup, make_host: Callable[[int], network.AnyHost]) -> It
     """Yields a cluster that has not started yet, and removes it afterwards."""
     contest, variables = setup.contest, dict(setup.program.variables)
     if contest.sync_ms:
-        if not setup.raft.can_delay_syncs:
+        if not setup.raft.can_delay_syncs or contest.sync_ms % 1 and not setup.raft.has_short_syncs:
             raise Unsupported("sync_ms")
-        variables["MEMBER_SYNC_MS"] = str(contest.sync_ms)
+        variables["MEMBER_SYNC_MS"] = f"{contest.sync_ms:g}"
+    if contest.parallel:
+        variables["MEMBER_PARALLEL"] = "1"
+    if contest.round_trip_ms:
+        variables["MEMBER_LONG_PATH"] = "1"
     if contest.asynchronous:
         variables["MEMBER_ASYNCHRONOUS"] = "1"
     in_tmpfs = contest.sync_ms or contest.log == "memory" and setup.raft.log_is_always_in_files

@@ -91,6 +91,7 @@ nuraft::raft_params Parameters(const CommandLine& command_line) {
   }
   if (IsAsynchronous()) parameters.return_method_ = nuraft::raft_params::async_handler;
   if (command_line.is_tuned) parameters.use_bg_thread_for_urgent_commit_ = false;
+  parameters.parallel_log_appending_ = SyncsInParallel();
   parameters.client_req_timeout_ = 10000;
   parameters.reserved_log_items_ = 2;
   parameters.log_sync_stop_gap_ = 0;
@@ -131,6 +132,9 @@ class Member {
                                AsioOptions(command_line), Parameters(command_line), options);
     }
     if (server_ == nullptr) Die("cannot listen");
+    if (auto& sync = state_->log().background()) {
+      sync->StartNotifying([this] { server_->notify_log_append_completion(/*ok=*/true); });
+    }
   }
 
   void Handle(const Request& request);
@@ -139,6 +143,7 @@ class Member {
 
   void ShutDown() {
     state_->log().ms_per_entry = 0;
+    if (auto& sync = state_->log().background()) sync->StopNotifying();
     if (transport_ == nullptr) {
       if (!launcher_.shutdown()) Die("NuRaft's threads have not ended");
       return;

@@ -21,6 +21,7 @@
 
 #include "tests/situations/entries.h"
 #include "tests/situations/member.h"
+#include "tests/situations/nuraft/background_sync.h"
 
 namespace hawser::situations {
 
@@ -95,6 +96,8 @@ class Journal {
   bool has_unsynced_ = false;
 };
 
+inline bool SyncsInParallel() { return !FromEnvironment("MEMBER_PARALLEL").empty(); }
+
 // Has the entries in memory, and a file for each. A measured log is never read again, and has at
 // most one file. A durable log is a Journal.
 class FileLog final : public nuraft::log_store {
@@ -102,6 +105,7 @@ class FileLog final : public nuraft::log_store {
   explicit FileLog(const CommandLine& command_line)
       : directory_(command_line.directory), is_measured_(command_line.is_measured()) {
     if (command_line.log == "disk") synced_.reset(std::fopen((directory_ / "log").c_str(), "w"));
+    if (synced_ != nullptr && SyncsInParallel()) background_.emplace([this] { SyncMeasured(); });
     if (const ptr<buffer> start = LoadFile(directory_ / "start")) start_ = start->get_ulong();
     while (const ptr<buffer> entry = LoadFile(PathOf(next_slot()))) {
       entries_.push_back(Decode(*entry));
@@ -162,16 +166,21 @@ class FileLog final : public nuraft::log_store {
   }
 
   void end_of_append_batch(ulong start, ulong count) override {
-    flush();
-    if (synced_ == nullptr) return;
+    if (synced_ == nullptr) {
+      flush();
+      return;
+    }
     for (ulong index = start; index < start + count; ++index) {
       const ptr<log_entry> entry = CopyOf(index);
       std::fwrite(entry->get_buf().data_begin(), 1, entry->get_buf().size(), synced_.get());
     }
-    SyncFile(synced_.get());
-    std::this_thread::sleep_for(std::chrono::milliseconds(SyncDelayMs()));
-    ++syncs;
+    background_.has_value() ? background_->Request(next_slot() - 1) : SyncMeasured();
   }
+
+  ulong last_durable_index() override {
+    return background_.has_value() ? background_->synced_index() : next_slot() - 1;
+  }
+  std::optional<BackgroundSync>& background() { return background_; }
 
   bool compact(ulong last_index) override {
     const Lock lock(mu_);
@@ -186,6 +195,7 @@ class FileLog final : public nuraft::log_store {
   }
 
   bool flush() override {
+    if (background_.has_value()) background_->Request(next_slot() - 1);  // For a configuration.
     if (!journal_.has_value()) return true;
     const Lock lock(mu_);
     if (journal_->Sync()) ++syncs;
@@ -215,6 +225,12 @@ class FileLog final : public nuraft::log_store {
 
   Path PathOf(ulong index) const { return directory_ / std::to_string(index); }
   bool Has(ulong index) const { return index >= start_ && index < next_slot(); }
+
+  void SyncMeasured() {
+    SyncFile(synced_.get());
+    std::this_thread::sleep_for(SyncDelay());
+    ++syncs;
+  }
 
   // log_entry::serialize omits the timestamp.
   static ptr<buffer> Encode(log_entry& entry) {
@@ -250,6 +266,7 @@ class FileLog final : public nuraft::log_store {
   std::optional<Journal> journal_;
   ulong start_ = 1;
   std::deque<ptr<log_entry>> entries_;
+  std::optional<BackgroundSync> background_;  // Its threads use the members above.
 };
 
 template <typename State>
