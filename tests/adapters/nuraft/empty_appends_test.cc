@@ -25,6 +25,8 @@ class NuRaftEmptyAppendsTest : public NuRaftFastElectionTest {
     priorities_ = {1, 1};
     params_.heart_beat_interval_ = kNeverMs / 10;
     params_.return_method_ = nuraft::raft_params::async_handler;
+    // A server that votes late would get its first append only with a heartbeat.
+    while_starting_ = [this] { NuRaftInternals::SendAppends(&leader()); };
     prepare_ = [this](MemoryState* state) { logs_[state->server_id()] = state->log(); };
     asio_.write_req_meta_ = [this](const nuraft::asio_service::meta_cb_params& request) {
       if (request.msg_type_ == nuraft::append_entries_request) ++sent_;
@@ -102,11 +104,12 @@ class NuRaftEmptyAppendsTest : public NuRaftFastElectionTest {
   std::future<void> writer_;
 };
 
-// The parameter is true for stream mode.
+// The parameter is true for stream mode. No stream fills up, because NuRaft itself can then leave
+// a commit to the next heartbeat.
 class NuRaftEmptyAppendsModeTest : public NuRaftEmptyAppendsTest,
                                    public testing::WithParamInterface<bool> {
  protected:
-  NuRaftEmptyAppendsModeTest() { params_.max_log_gap_in_stream_ = GetParam() ? 8 : 0; }
+  NuRaftEmptyAppendsModeTest() { params_.max_log_gap_in_stream_ = GetParam() ? 100 : 0; }
 };
 INSTANTIATE_TEST_SUITE_P(Streams, NuRaftEmptyAppendsModeTest, testing::Bool());
 

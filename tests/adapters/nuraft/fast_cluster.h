@@ -65,7 +65,10 @@ class NuRaftFastElectionTest : public testing::Test {
     for (const auto& raft : process(1).rafts) NuRaftInternals(raft.get()).Campaign();
     for (const Process& each : processes_) {
       for (const auto& raft : each.rafts) {
-        ASSERT_TRUE(Until([&] { return raft->get_committed_log_idx() > 0; }));
+        ASSERT_TRUE(Until([&] {
+          while_starting_();
+          return raft->get_committed_log_idx() > 0;
+        }));
       }
     }
   }
@@ -137,6 +140,7 @@ class NuRaftFastElectionTest : public testing::Test {
   // votes.
   std::vector<int> priorities_ = {1, 1, 0};
   std::function<void(MemoryState*)> prepare_ = [](MemoryState*) {};
+  std::function<void()> while_starting_ = [] {};
   nuraft::cb_func::func_type callback_;
   int learner_ = 0;
   int groups_ = 1;
