@@ -8,6 +8,12 @@
 //
 // Restart a follower, and it catches up. Nodes that have RDMA cards use them. Unlike a Raft, this
 // program has no elections and no disk, so a restart of the leader begins a new log.
+//
+// Without a card, start each node on the emulated one. Then watch the fallback to gRPC and back:
+//
+//   hawser-card run card ./replicated_log 1 127.0.0.1 127.0.0.2 127.0.0.3
+//   hawser-card cut card
+//   hawser-card restore card    # RDMA returns within about 30 s.
 
 #include <algorithm>
 #include <condition_variable>

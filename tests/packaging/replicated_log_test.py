@@ -6,14 +6,11 @@ import re
 import shutil
 import signal
 import subprocess
-import tempfile
 import time
 import unittest
 from pathlib import Path
 
 import installed
-
-CARD = os.path.abspath("bench/card/libhawser_card.so")
 
 
 class ReplicatedLogTest(unittest.TestCase):
@@ -28,7 +25,9 @@ class ReplicatedLogTest(unittest.TestCase):
                            "PATH": f"{prefix}/bin:{installed.DEBIAN_FIRST}"}
         cls.directory = Path(prefix, "share/doc/hawser/examples")
         source = (cls.directory / "replicated_log.cc").read_text()
-        build, certificates, _, cls.inspect = re.findall(r"(?m)^//   (.*)", source)
+        build, certificates, _, cls.inspect, run, cls.cut, cls.restore = re.findall(
+            r"(?m)^//   (.*)", source)
+        cls.on_card = run.partition("./")[0].split()
         cls.shell(f"{build} -Wall -Wextra -Werror && {certificates}")
 
     @classmethod
@@ -38,15 +37,15 @@ class ReplicatedLogTest(unittest.TestCase):
     def setUp(self) -> None:
         network = f"127.{random.randrange(1, 255)}.{random.randrange(256)}"
         self.hosts = [f"{network}.{node}" for node in (1, 2, 3)]
-        self.variables: dict[str, str] = {}
+        self.launcher: list[str] = []
         self.nodes: dict[int, subprocess.Popen] = {}
         self.log: list[str] = []
 
     def start(self, node: int) -> None:
         with open(self.directory / f"{node}.out", "wb") as output:
             self.nodes[node] = self.enterContext(subprocess.Popen(
-                ["./replicated_log", str(node), *self.hosts], cwd=self.directory, text=True,
-                env={**self.environment, **self.variables}, stdin=subprocess.PIPE, stdout=output))
+                [*self.launcher, "./replicated_log", str(node), *self.hosts], cwd=self.directory,
+                text=True, env=self.environment, stdin=subprocess.PIPE, stdout=output))
         self.addCleanup(self.nodes[node].kill)
 
     def kill(self, node: int) -> None:
@@ -96,9 +95,25 @@ class ReplicatedLogTest(unittest.TestCase):
         self.check_restarts("grpc")
 
     def test_restarted_followers_catch_up_over_the_emulated_card(self) -> None:
-        self.variables = {"LD_PRELOAD": CARD, "HAWSER_CARD": tempfile.mkdtemp(dir=self.scratch),
-                          "HAWSER_CARD_STRICT": "1"}
+        self.launcher = self.on_card
         self.check_restarts("rdma")
+
+    def test_log_survives_a_fallback_and_the_return_to_rdma(self) -> None:
+        self.launcher = self.on_card
+        self.addCleanup(self.shell, self.restore)
+        self.start(1)
+        self.start(2)
+        self.wait_for(1, "node 2: grpc")
+        hawserctl = f"hawserctl --flagfile=hawserctl.conf --address={self.hosts[0]}"
+        # On a busy machine, the card can lose the comparison of round trips with TCP.
+        self.shell(f"{hawserctl} --timeout_seconds=60 --token_file=admin.token pin 2 rdma")
+        for command, link in (("", "rdma"), (self.cut, "grpc"), (self.restore, "rdma")):
+            self.shell(command)
+            self.propose(100)
+            self.shell(f"timeout 60 sh -c 'until grep \"^node 2\" 1.out | tail -1 | grep {link}; "
+                       "do sleep .02; done'")
+            self.propose(100)
+            self.check_logs(1, 2)
 
     def test_line_above_the_limit_is_refused_and_stops_no_other(self) -> None:
         self.start(1)

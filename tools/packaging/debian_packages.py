@@ -77,8 +77,9 @@ def packages(soversion: str, c_soversion: str, stage: Stage) -> list[Package]:
     return [
         Package("hawser-tools", "programs, alert rules and a dashboard for Hawser",
                 "the tools with which operators inspect and change the streams of a cluster, "
-                "the replication benchmark, and the key-value store of the tutorial",
-                ["bin/*", "share/hawser/*", "share/man/*"], section="admin",
+                "the replication benchmark, an emulated RDMA card, and the key-value store of the "
+                "tutorial",
+                ["bin/*", install_files.CARD, "share/hawser/*", "share/man/*"], section="admin",
                 recommends=RDMA_PACKAGES, lintian_overrides=debian_files.BENCHMARK_OVERRIDE),
         Package(library, "transport for Raft messages over RDMA and gRPC",
                 "the shared libraries of the transport and of its admin server",
@@ -97,8 +98,8 @@ def packages(soversion: str, c_soversion: str, stage: Stage) -> list[Package]:
 
 
 def is_binary(stage: Stage, path: str) -> bool:
-    """Returns true for programs and shared libraries, but not for links to them."""
-    return (bool(re.search(r"^bin/|\.so\.[\d.]+$", path))
+    """Returns true for compiled programs and shared libraries, but not for links to them."""
+    return (bool(re.search(r"^bin/(?!hawser-card$)|\.so[\d.]*$", path))
             and not os.path.islink(os.path.join(stage.usr, path)))
 
 

@@ -65,6 +65,8 @@ def with_installed_links(text, source, installed):
 C_LIBRARIES = ("libhawser_c.so", "libhawser_raft.so")
 # The files of //tools/packaging:other_programs.
 OTHER_PROGRAMS = ("hawser-bench", "hawser-kv", "hawser-streamdump")
+# hawser-card expects its library at this path, whatever the directory of the other libraries is.
+CARD = "lib/hawser/libhawser_card.so"
 
 
 class Installation:
@@ -180,8 +182,9 @@ def install(built, prefix, libdir, destdir="", all_programs=False):
     for headers in ("admin_headers", "c_headers", "hawser_headers", "nuraft_headers",
                     "raft_headers", "raftpb_headers"):
         installation.headers(headers)
-    for program in ("hawserctl", *(OTHER_PROGRAMS if all_programs else ())):
+    for program in ("hawserctl", "hawser-card", *(OTHER_PROGRAMS if all_programs else ())):
         installation.program(program)
+    installation.copy(os.path.join(built, CARD), CARD, 0o755)
     for archive in ("libhawser.a", "libhawser_admin.a", "libhawser_c.a", "libhawser_raft.a",
                     "libhawser_raftpb.a"):
         installation.archive(archive)

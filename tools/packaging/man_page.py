@@ -50,7 +50,7 @@ def _short_page(usage: str, flags: list[tuple[str, str, str]]) -> str:
         ".SH NAME", f"{name} \\- {description.partition('.')[0]}",
         ".SH SYNOPSIS", "\n.br\n".join(map(_roff, synopsis.splitlines() or [f"{name} [FLAG...]"])),
         ".SH DESCRIPTION", _roff(description),
-        ".SH FLAGS", *(_flag(*flag) for flag in flags),
+        *([".SH FLAGS"] if flags else []), *(_flag(*flag) for flag in flags),
         ".SH SEE ALSO", "hawserctl(1), and the manual of Hawser", ""])
 
 
@@ -58,7 +58,7 @@ def generate(program: str) -> str:
     """Returns the page in roff. Raises ValueError if the help has an unexpected form."""
     usage, _, flag_text = _output(program, "--help").partition("\n  Flags from ")
     flags = _FLAG.findall(" ".join(flag_text.split()))
-    if not flags:
+    if not flags and not usage.startswith("hawser-card: "):
         raise ValueError(f"{program} --help lists no flags")
     if os.path.basename(program) != "hawserctl":
         return _short_page(usage, flags)

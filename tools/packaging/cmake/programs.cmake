@@ -1,4 +1,4 @@
-# Builds and installs hawser-bench, hawser-streamdump and hawser-kv.
+# Builds and installs hawser-bench, hawser-card, hawser-streamdump and hawser-kv.
 
 add_subdirectory(bench EXCLUDE_FROM_ALL)
 
@@ -28,4 +28,15 @@ endif()
 if(HAWSER_INSTALL)
   set_target_properties(replicate PROPERTIES EXCLUDE_FROM_ALL OFF)
   hawser_install_program(replicate hawser-bench)
+endif()
+
+if(HAWSER_INSTALL AND HAWSER_RDMA)
+  set(VERSION ${PROJECT_VERSION})
+  set(card_program ${CMAKE_CURRENT_BINARY_DIR}/hawser-card)
+  configure_file(bench/card/hawser_card.sh ${card_program} @ONLY)
+  install(PROGRAMS ${card_program} TYPE BIN)
+  hawser_install_man_page(hawser-card ${card_program} ${card_program})
+  # hawser-card finds the library relative to its own path.
+  set_target_properties(hawser_card PROPERTIES EXCLUDE_FROM_ALL OFF)
+  install(TARGETS hawser_card DESTINATION ${CMAKE_INSTALL_BINDIR}/../lib/hawser)
 endif()
