@@ -138,12 +138,27 @@ def raft_row(name: str, rounds: list[results.Round], transport: str) -> Row:
                control=control, is_comparable=not failed)
 
 
-def raft(clients: int, programs: Path) -> list[Row]:
+def _card_for_polling(programs: Path) -> Path:
     card = programs / "libhawser_card.so"
     if not card.exists():
         raise Unavailable("CMake has not found the headers of rdma-core")
     if len(os.sched_getaffinity(0)) < 2:
         raise Unavailable("two members that poll need two cores")
+    return card
+
+
+def commit_time(programs: Path) -> list[Row]:
+    card = _card_for_polling(programs)
+    with tempfile.TemporaryDirectory() as directory:
+        series, _ = _replicate(programs, "p50_us", "--contestants=hawser_rdma,hawser", "--depth=1",
+                               "--followers=1", "--placement=spin", "--seconds=0.1", "--rounds=7",
+                               variables=(f"HAWSER_CARD={directory}", f"LD_PRELOAD={card}"))
+    return [compared("commit in us, emulated RDMA, polled", "Hawser on gRPC",
+                     series["hawser_rdma"], series["hawser"])]
+
+
+def raft(clients: int, programs: Path) -> list[Row]:
+    card = _card_for_polling(programs)
     own, hawser = (Program(programs, _member(programs), each) for each in ("own", "hawser"))
     comparison = turns.Comparison(
         contests.RAFTS["libraft"],
@@ -178,9 +193,10 @@ def gap(programs: Path) -> list[Row]:
                      waits["on"], waits["own"])]
 
 
-def _replicate(programs: Path, metric: str, *flags: str) -> tuple[dict[str, list[float]], str]:
+def _replicate(programs: Path, metric: str, *flags: str,
+               variables: Sequence[str] = ()) -> tuple[dict[str, list[float]], str]:
     """Returns a metric in each turn for each transport, and what has limited Hawser."""
-    results = _json_of(programs / "replicate", "--progress=false", *flags)
+    results = _json_of("env", *variables, programs / "replicate", "--progress=false", *flags)
     series: dict[str, list[float]] = {}
     for each in results["measurements"]:
         series.setdefault(each["workload"]["contestant"], []).append(each["metrics"][metric])
@@ -272,7 +288,8 @@ def cpu_time(depth: int, programs: Path) -> list[Row]:
                      series["hawser"], series["tcp"], per_start=20)]
 
 
-QUESTIONS = (Question("C-Raft over the emulated RDMA card", partial(raft, 1)),
+QUESTIONS = (Question("the commit time on the emulated card", commit_time),
+             Question("C-Raft over the emulated RDMA card", partial(raft, 1)),
              Question("the wait after a brief outage", gap),
              Question("rates on slow links", rates),
              Question("compression on a slow link", compression),

@@ -44,7 +44,8 @@ def name_of(workload):
 
 
 def contestant(workload):
-    return workload["contestant"] + (" (spin)" if workload["spin"] else "")
+    return workload["contestant"] + "".join(f" ({mark})" for mark in ("emulated", "spin")
+                                            if workload.get(mark))
 
 
 # --- Tables ---
@@ -82,7 +83,7 @@ def cost_table(cases, measurements):
             contestant(case["workload"]),
             median(lambda m: m["usage"][0]["cpu_seconds"] / m["appended"] * 1e6),
             median(lambda m: sum(u["cpu_seconds"] for u in m["usage"][1:]) / m["appended"] * 1e6),
-            short(case["median"]["bytes_per_entry"]),
+            "–" if case["workload"].get("emulated") else short(case["median"]["bytes_per_entry"]),
             short(case["median"]["context_switches_per_entry"]),
             "–" if calls is None else short(calls),
             median(lambda m: m["usage"][0]["peak_memory_mib"]),

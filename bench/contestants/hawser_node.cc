@@ -41,6 +41,7 @@ absl::StatusOr<int> HawserNode::Listen(RaftHandler* handler) {
   options.peer_silent_ms = kPeerSilentMs;
   options.link_policy = link_ == LinkKind::kGrpc ? LinkPolicy::kGrpc : LinkPolicy::kAuto;
   if (link_ == LinkKind::kRdma) options.rdma_listen_address = options.listen_address;
+  if (setup_.workload().emulated()) options.rdma_listen_address = HostPort(kEmulatedCardHost, 0);
   if (setup_.workload().spin()) options.spin_us = options.tuning.rdma_spin_us_max = kSpinUs;
   if (setup_.has_tls()) {
     const absl::StatusOr<TlsFiles> files = MakeTlsFiles(setup_.tls());

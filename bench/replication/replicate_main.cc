@@ -342,6 +342,8 @@ int Replicate(const std::vector<std::string>& command) {
         "this is not an optimized build, so its times would not be valid results: build with "
         "'bazel run --config=opt //bench:replicate' or use --allow_debug_build");
   }
+  // The strict mode of the emulated card would delay the members' frames on purpose.
+  unsetenv("HAWSER_CARD_STRICT");
   ReplicateFlags flags = ReadFlags();
   std::unique_ptr<NetPair> line;
   if (const std::string rate = absl::GetFlag(FLAGS_line); !rate.empty()) {
@@ -353,7 +355,7 @@ int Replicate(const std::vector<std::string>& command) {
   const absl::StatusOr<std::string> device = DeviceOf(flags.hosts[0]);
   if (!device.ok()) return PrintError(absl::StrCat("--hosts: ", device.status().message()));
   const absl::StatusOr<std::vector<ReplicateOptions>> parts =
-      PlanRun(command, flags, {AllowedCores(), HasRdmaPort(*device)});
+      PlanRun(command, flags, {AllowedCores(), HasRdmaPort(*device), HasEmulatedCard()});
   if (!parts.ok()) return PrintError(parts.status().message());
   JsonFile json;
   if (absl::Status s = json.Open(absl::GetFlag(FLAGS_json)); !s.ok()) {

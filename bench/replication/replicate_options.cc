@@ -80,11 +80,15 @@ absl::Status CheckAbilities(const Contestant& contestant, const ReplicateFlags& 
         absl::StrCat("contestant ", contestant.name,
                      " compresses data; name a file with typical data in --records"));
   }
-  if (contestant.needs_rdma && !machine.has_rdma_port) {
-    return absl::InvalidArgumentError(absl::StrCat("contestant ", contestant.name, ": ",
-                                                   flags.hosts[0],
-                                                   " is not the address of an RDMA port; use "
-                                                   "--hosts with the addresses of RDMA ports"));
+  if (contestant.needs_rdma && machine.has_emulated_card && flags.hosts.size() > 1) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "contestant ", contestant.name, ": the emulated card cannot use --line or other hosts"));
+  }
+  if (contestant.needs_rdma && !machine.has_emulated_card && !machine.has_rdma_port) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("contestant ", contestant.name, ": ", flags.hosts[0],
+                     " is not the address of an RDMA port; use --hosts with the addresses of "
+                     "RDMA ports, or emulate one: hawser-card run DIRECTORY hawser-bench ..."));
   }
   return absl::OkStatus();
 }
@@ -249,6 +253,7 @@ absl::Status ParseWorkloads(const ReplicateFlags& flags, const Machine& machine,
       for (const Contestant* contestant : *contestants) {
         workload.set_contestant(contestant->name);
         workload.set_spin(options->placement == Placement::kSpin && contestant->can_spin);
+        workload.set_emulated(contestant->needs_rdma && machine.has_emulated_card);
         options->workloads.push_back(workload);
       }
     }

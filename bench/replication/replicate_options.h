@@ -51,6 +51,7 @@ struct Machine {
   std::vector<int> cores;
   // True if the first host's address belongs to an RDMA port.
   bool has_rdma_port = false;
+  bool has_emulated_card = false;
 };
 
 // The checked options of a run.

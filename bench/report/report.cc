@@ -24,6 +24,10 @@ std::string WorkloadName(const Workload& workload) {
   return absl::StrCat(name, " depth ", workload.depth());
 }
 
+std::string ContestantName(const Workload& workload) {
+  return absl::StrCat(workload.contestant(), workload.emulated() ? " (emulated)" : "");
+}
+
 std::string GoalText(const PhaseGoal& goal) {
   if (goal.entries() > 0) return absl::StrCat(goal.entries(), " entries");
   return absl::StrFormat("%g s", goal.seconds());
@@ -40,7 +44,7 @@ std::vector<std::string> Columns(bool has_system_calls) {
 std::vector<std::string> Row(const Summary& summary, bool has_system_calls) {
   const Metrics& median = summary.median();
   std::vector<std::string> row = {
-      absl::StrCat(summary.workload().contestant(), summary.workload().spin() ? " (spin)" : ""),
+      absl::StrCat(ContestantName(summary.workload()), summary.workload().spin() ? " (spin)" : ""),
       Short(median.p50_us()),
       absl::StrCat(Short(summary.min().p50_us()), "-", Short(summary.max().p50_us())),
       Short(median.p90_us()),
@@ -49,7 +53,7 @@ std::vector<std::string> Row(const Summary& summary, bool has_system_calls) {
       Short(summary.max().max_us()),
       absl::StrFormat("%.0f", median.entries_per_second()),
       Short(median.cpu_seconds_per_million_entries()),
-      absl::StrFormat("%.0f", median.bytes_per_entry())};
+      summary.workload().emulated() ? "-" : absl::StrFormat("%.0f", median.bytes_per_entry())};
   if (has_system_calls) row.push_back(Short(median.system_calls_per_entry()));
   row.push_back(absl::StrFormat("%.0f", summary.max().drops()));
   row.push_back(summary.p50_verdict().empty() ? "-" : summary.p50_verdict());
@@ -71,6 +75,10 @@ std::string Legend(const Results& run) {
       run.counted_traffic(), run.reference(), kRatioRoundsMin);
   if (run.summary(0).median().has_system_calls_per_entry()) {
     legend += "calls: system calls per entry. Counting them makes each of them slower.\n";
+  }
+  if (std::any_of(run.summary().begin(), run.summary().end(),
+                  [](const Summary& each) { return each.workload().emulated(); })) {
+    legend += "emulated: a card in shared memory. The times are Hawser's own, not those of RDMA.\n";
   }
   std::vector<std::string> blocking;
   for (const Summary& summary : run.summary()) {
@@ -121,11 +129,11 @@ std::string FormatHeader(const Results& run, const Workload& workload) {
 }
 
 std::string FormatProgress(const Measurement& measurement, const Results& run, size_t total) {
-  return absl::StrFormat("[%3d/%d] round %d/%d  %-16s %-16s p50 %s us, %.0f entries/s\n",
-                         run.measurements_size(), total, measurement.round(), run.rounds(),
-                         WorkloadName(measurement.workload()), measurement.workload().contestant(),
-                         Short(measurement.metrics().p50_us()),
-                         measurement.metrics().entries_per_second());
+  return absl::StrFormat(
+      "[%3d/%d] round %d/%d  %-16s %-16s p50 %s us, %.0f entries/s\n", run.measurements_size(),
+      total, measurement.round(), run.rounds(), WorkloadName(measurement.workload()),
+      ContestantName(measurement.workload()), Short(measurement.metrics().p50_us()),
+      measurement.metrics().entries_per_second());
 }
 
 std::string FormatTables(const Results& run) {

@@ -19,6 +19,7 @@ std::string KeyOf(const Workload& workload) { return workload.SerializeAsString(
 std::string KeyWithoutContestant(Workload workload) {
   workload.clear_contestant();
   workload.clear_spin();
+  workload.clear_emulated();
   return KeyOf(workload);
 }
 

@@ -189,6 +189,8 @@ absl::StatusOr<std::string> DeviceOf(const std::string& host) {
 
 bool HasRdmaPort(const std::string& device) { return !RdmaPorts(device).empty(); }
 
+bool HasEmulatedCard() { return DeviceOf(kEmulatedCardHost).value_or("") == "card0"; }
+
 absl::StatusOr<uint64_t> TrafficBytes(const std::string& device) {
   // Each line has the name of a device, 8 counters of received packets, and 8 of sent ones.
   std::ifstream devices("/proc/net/dev");

@@ -38,6 +38,12 @@ absl::StatusOr<std::string> DeviceOf(const std::string& host);
 // Returns true if `device` is also an RDMA port.
 bool HasRdmaPort(const std::string& device);
 
+// The IP address of the emulated RDMA card (bench/card/card.h).
+inline constexpr char kEmulatedCardHost[] = "192.0.2.1";
+
+// Returns true if this process has the emulated card, which hides all real ones.
+bool HasEmulatedCard();
+
 // Returns the number of bytes that `device` has sent and received since it was created, including
 // the headers of packets. The loopback device counts each packet once. Includes RDMA traffic.
 absl::StatusOr<uint64_t> TrafficBytes(const std::string& device);

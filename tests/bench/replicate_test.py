@@ -18,9 +18,9 @@ MSG_APP = 3
 MSG_APP_RESP = 4
 
 
-def replicate(*arguments):
-    return subprocess.run([REPLICATE, "--allow_debug_build", *arguments], check=False, text=True,
-                          stdout=subprocess.PIPE, stderr=subprocess.PIPE, timeout=250)
+def replicate(*arguments, launcher=()):
+    return subprocess.run([*launcher, REPLICATE, "--allow_debug_build", *arguments], check=False,
+                          text=True, stdout=subprocess.PIPE, stderr=subprocess.PIPE, timeout=250)
 
 
 def wait_until(condition, what):
@@ -58,9 +58,9 @@ def has_ended(pid):
 
 class ReplicateTest(unittest.TestCase):
 
-    def run_to_json(self, *arguments):
+    def run_to_json(self, *arguments, launcher=()):
         path = os.path.join(tempfile.mkdtemp(dir=os.environ.get("TEST_TMPDIR")), "out.json")
-        done = replicate("--json=" + path, *arguments)
+        done = replicate("--json=" + path, *arguments, launcher=launcher)
         self.assertEqual(done.returncode, 0, done.stderr)
         with open(path, encoding="utf-8") as file:
             return done, json.load(file), path
@@ -86,6 +86,19 @@ class ReplicateTest(unittest.TestCase):
             payload = workload["entry_bytes"] * workload["followers"]
             self.assertGreater(metrics["bytes_per_entry"], payload, name)
             self.assertGreaterEqual(measurement["appended"], measurement["committed"], name)
+
+    def test_results_from_the_emulated_card_are_marked(self):
+        card = ("tools/packaging/bin/hawser-card", "run",
+                self.enterContext(tempfile.TemporaryDirectory()))
+        done, results, path = self.run_to_json("--contestants=hawser_rdma,hawser,tcp", "--depth=1",
+                                               "--entries=100", "--rounds=1", launcher=card)
+        self.assertEqual([case["workload"]["emulated"] for case in results["summary"]],
+                         [True, False, False])
+        self.assertGreater(results["summary"][0]["p50_ratio"], 0)
+        for text in (done.stdout, done.stderr, subprocess.check_output([REPORT, path], text=True)):
+            self.assertIn("hawser_rdma (emulated)", text)
+        done = replicate("--contestants=hawser_rdma", "--hosts=127.0.0.1,127.0.0.2", launcher=card)
+        self.assertIn("the emulated card cannot use --line or other hosts", done.stderr)
 
     def test_every_contestant(self):
         done, results, path = self.run_to_json("--entries=100", "--rounds=2", "--depth=1,16")

@@ -13,7 +13,7 @@ FLAGS = {"hawser-bench": "--hosts", "hawser-kv": "--patience_seconds",
 
 
 def check_programs(test: unittest.TestCase, prefix: str) -> None:
-    """Reads the man pages, runs the benchmark, and prints what it has recorded."""
+    """Reads the man pages, runs the benchmark on both links, and prints what it has recorded."""
     for name, flag in FLAGS.items():
         (page,) = glob.glob(f"{prefix}/share/man/man1/{name}.1*")
         text = installed.run(["groff", "-man", "-Tascii", "-P-cbou"],
@@ -25,6 +25,11 @@ def check_programs(test: unittest.TestCase, prefix: str) -> None:
         installed.run([f"{prefix}/bin/hawser-bench", "--contestants=hawser", "--entries=100",
                        "--depth=1", "--rounds=1", "--followers=1", f"--record={directory}",
                        "--allow_debug_build"], cwd=directory, timeout=120)
+        table = installed.run([f"{prefix}/bin/hawser-card", "run", "card",
+                               f"{prefix}/bin/hawser-bench", "--contestants=hawser_rdma",
+                               "--entries=100", "--depth=1", "--rounds=1", "--allow_debug_build"],
+                              cwd=directory, timeout=120)
+        test.assertIn("| hawser_rdma (emulated) |", table)
         dump = "".join(installed.run([f"{prefix}/bin/hawser-streamdump", path])
                        for path in glob.glob(f"{directory}/**/*.sent", recursive=True))
     messages = map(json.loads, dump.splitlines())

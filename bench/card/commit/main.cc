@@ -164,7 +164,7 @@ void Run() {
   MeasureAll(&rows);
 
   absl::PrintF(
-      "Hawser's own time, on a card in shared memory with a delay of %d ns. This is not the "
+      "Hawser's own time, on an emulated card with a delay of %d ns. This is not the "
       "latency of RDMA.\nThe figures are medians of %d rounds.\n\n",
       delay_ns, absl::GetFlag(FLAGS_rounds));
   PrintTimes(rows);
