@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Follows docs/tutorial.md in a network namespace, where the ports of the page are free.
 
-    tutorial_test.py KV HAWSERCTL TUTORIAL_MD
+    tutorial_test.py KV HAWSERCTL TUTORIAL_MD    # hawser-card is in the directory of KV
 
 Runs each sh block in one bash. The lines of a text block must occur in the output of the commands
 before it, in their order. There, a number stands for any number, and "..." for any text.

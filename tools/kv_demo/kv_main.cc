@@ -1,6 +1,7 @@
 // A replicated key-value store on libraft and Hawser, and its client. See docs/tutorial.md.
 
 #include <cstdio>
+#include <cstdlib>
 #include <string>
 #include <vector>
 
@@ -123,6 +124,9 @@ int Serve(const std::map<raft_id, KvServerOptions::Member>& members) {
   options.join = absl::GetFlag(FLAGS_join);
   options.snapshot_entries = absl::GetFlag(FLAGS_snapshot_entries);
   SetNetwork(&options.io.transport);
+  options.has_emulated_card = std::getenv("HAWSER_CARD") != nullptr;
+  // A user who restores the emulated link watches for the return of RDMA.
+  if (options.has_emulated_card) options.io.transport.tuning.rdma_retry_ms_max = 2000;
   SetAdmin(&options.admin);
   if (!SetElection(&options.io.transport)) return Fail("--fast_election must be off, on or direct");
   if (members.count(options.id) == 0) return Fail("--id is not in --servers");

@@ -340,11 +340,12 @@ std::string KvServer::Status() {
                           static_cast<double>(transfer.bytes_received) / (1 << 20));
   }
   for (const PeerStatus& peer : status.peers) {
-    absl::StrAppendFormat(&text, "\n  to %d: %s, %s (%s), rtt %d us, sent %d, received %d, lost %d",
-                          peer.node, PeerStateName(peer.state), LinkKindName(peer.link),
-                          LinkReasonText(peer.link_reason), peer.rtt_us,
-                          peer.ledger.acknowledged.messages, peer.received.messages,
-                          peer.ledger.lost_total().messages);
+    const bool emulated = options_.has_emulated_card && peer.link == LinkKind::kRdma;
+    absl::StrAppendFormat(
+        &text, "\n  to %d: %s, %s (%s%s), rtt %d us, sent %d, received %d, lost %d", peer.node,
+        PeerStateName(peer.state), LinkKindName(peer.link), emulated ? "emulated; " : "",
+        LinkReasonText(peer.link_reason), peer.rtt_us, peer.ledger.acknowledged.messages,
+        peer.received.messages, peer.ledger.lost_total().messages);
   }
   return text;
 }

@@ -1,13 +1,14 @@
 #!/usr/bin/env python3
-"""Runs the demo: starts three servers, writes keys, kills the leader, deletes the data of a
-follower, and checks that no acknowledged write is lost. Then kills the leader of a cluster with
---fast_election. tools/demo builds the program and runs this script.
+"""Runs the demo: starts three servers, writes keys, cuts and restores RDMA, kills the leader,
+deletes the data of a follower, and checks that no acknowledged write is lost. Then kills the leader
+of a cluster with --fast_election. tools/demo builds the programs and runs this script.
 """
 
 import argparse
 import os
 import random
 import re
+import shlex
 import shutil
 import signal
 import socket
@@ -16,9 +17,18 @@ import sys
 import tempfile
 import threading
 import time
+from typing import NamedTuple
 
 ELECTION_PATIENCE_S = 30
 LOG_LINES = 40
+LINK_NAMES = {"rdma": "emulated RDMA", "grpc": "gRPC"}
+
+
+class Step(NamedTuple):
+    """A row of the final table."""
+    name: str
+    link: str
+    pause_ms: float  # The longest wait for the acknowledgement of a put.
 
 
 def say(text):
@@ -44,13 +54,18 @@ def free_ports(count):
 
 
 class Cluster:
-    """Three server processes, each with its own directory."""
+    """Three server processes, each with its own directory.
 
-    def __init__(self, program, directory, arguments, rdma=False):
+    `card` is the path of hawser-card. Without it, `rdma` selects the ports of tools/rdma_vm.
+    """
+
+    def __init__(self, program, directory, arguments, rdma=False, card=None):
         self.program = program
         self.directory = directory
         self.arguments = arguments
-        self.rdma = rdma
+        self.rdma = rdma or bool(card)
+        self.card = card
+        self.puts = 0  # The number of keys that put_next has written.
         ports = free_ports(12)
         self.clients = {n: f"127.0.0.1:{ports[n + 2]}" for n in (1, 2, 3)}
         self.admins = {n: f"127.0.0.1:{ports[n + 5]}" for n in (1, 2, 3)}
@@ -62,15 +77,30 @@ class Cluster:
             os.makedirs(f"{directory}/{n}")
 
     def start(self, number, *more):
-        rdma = [f"--rdma_address=10.77.0.{number}:0", "--allow_insecure_network"]
+        host = "192.0.2.1" if self.card else f"10.77.0.{number}"
+        rdma = [f"--rdma_address={host}:0", "--allow_insecure_network"]
         log = open(f"{self.directory}/{number}.log", "ab")
         with log:
             self.processes[number] = subprocess.Popen(
-                [self.program, f"--servers={self.servers}", f"--id={number}",
+                [*(self.card_command("run") if self.card else []),
+                 self.program, f"--servers={self.servers}", f"--id={number}",
                  f"--directory={self.directory}/{number}", f"--admin_address={self.admins[number]}",
                  f"--http_address={self.pages[number]}", *(rdma if self.rdma else []),
                  *self.arguments, *more, "serve"],
                 stdout=log, stderr=log)
+
+    def card_command(self, verb: str) -> list[str]:
+        return [self.card, verb, os.path.abspath(f"{self.directory}/card")]
+
+    def set_cut(self, number: int, cut: bool) -> None:
+        """Cuts or restores the RDMA link of a server. The card has one link for all servers."""
+        subprocess.run(self.card_command("cut" if cut else "restore") if self.card
+                       else ["rdma_wire", "cut" if cut else "heal", str(number - 1)], check=True)
+
+    def links(self, number: int) -> dict[int, str]:
+        """Returns the link on which a server sends to each peer that is up."""
+        return {int(peer): link for peer, link
+                in re.findall(r"to (\d): up, (rdma|grpc)", self.ask(number, "status"))}
 
     def end(self, number, how):
         process = self.processes.pop(number)
@@ -121,6 +151,16 @@ class Cluster:
             time.sleep(0.005)
         raise RuntimeError(f"no server acknowledged the put of {key}")
 
+    def put_next(self, count: int = 1) -> float:
+        """Writes new keys, which check_values reads. Returns the longest wait in milliseconds."""
+        longest_s = 0.0
+        for _ in range(count):
+            begin = time.monotonic()
+            self.put(f"key{self.puts}", f"v{self.puts}")
+            self.puts += 1
+            longest_s = max(longest_s, time.monotonic() - begin)
+        return 1000 * longest_s
+
     def leader(self):
         deadline = time.monotonic() + ELECTION_PATIENCE_S
         while time.monotonic() < deadline:
@@ -147,46 +187,84 @@ class Cluster:
         raise RuntimeError(f"the servers differ: {[m and m[0] for m in seen.values()]}")
 
 
-def check_values(cluster, keys):
+def check_values(cluster):
     number = cluster.leader()
-    for key in range(keys):
+    for key in range(cluster.puts):
         response = cluster.ask(number, f"get key{key}")
         if response != f"value v{key}":
             raise RuntimeError(f"the response to get key{key} is {response!r}")
 
 
-def kill_leader(cluster: Cluster, leader: int, key: int) -> float:
-    """Returns the milliseconds from the signal until the put of `key` is acknowledged."""
+def start_all(cluster: Cluster, *flags: str) -> int:
+    """Starts all servers, and returns the leader."""
+    say("starting three servers" + (" on an emulated RDMA card" if cluster.card else "")
+        + "".join(f" with {flag}" for flag in flags))
+    for number in (1, 2, 3):
+        cluster.start(number, *flags)
+    leader = cluster.leader()
+    say(f"server {leader} is the leader")
+    return leader
+
+
+def show_fallback(cluster: Cluster, puts: int) -> list[Step]:
+    """Cuts and restores RDMA while writing keys."""
+    leader = cluster.leader()
+    followers = [n for n in cluster.processes if n != leader]
+    affected = followers if cluster.card else followers[:1]
+
+    def write_over(link: str, name: str) -> Step:
+        begin = time.monotonic()
+        pause_ms = 0.0
+        while set(map(cluster.links(leader).get, affected)) != {link}:
+            if time.monotonic() > begin + 2 * ELECTION_PATIENCE_S:
+                raise RuntimeError(f"the messages of server {leader} do not use {link}")
+            pause_ms = max(pause_ms, cluster.put_next())
+            time.sleep(0.01)
+        say(f"messages from server {leader} to {' and '.join(map(str, affected))} use {link} after "
+            f"{time.monotonic() - begin:.1f} s")
+        return Step(name, link, max(pause_ms, cluster.put_next(puts)))
+
+    steps = [write_over("rdma", "all is well")]
+    say("cutting RDMA")
+    cluster.set_cut(affected[0], True)
+    steps.append(write_over("grpc", "RDMA is cut"))
+    say("restoring RDMA")
+    cluster.set_cut(affected[0], False)
+    steps.append(write_over("rdma", "RDMA is restored"))
+    now = cluster.leader()
+    say(f"server {now} is {'still' if now == leader else 'now'} the leader")
+    check_values(cluster)
+    return steps
+
+
+def kill_leader(cluster: Cluster, leader: int, name: str) -> Step:
+    """Measures the pause from the signal until the next put is acknowledged."""
     say(f"killing the leader, server {leader} (SIGKILL)")
     killed_at = time.monotonic()
     cluster.end(leader, signal.SIGKILL)
-    cluster.put(f"key{key}", f"v{key}")
+    cluster.put_next()
     pause_ms = 1000 * (time.monotonic() - killed_at)
-    say(f"server {cluster.leader()} is the new leader; the next put was acknowledged after "
+    successor = cluster.leader()
+    say(f"server {successor} is the new leader; the next put was acknowledged after "
         f"{pause_ms:.0f} ms")
-    return pause_ms
+    follower = next(n for n in cluster.processes if n != successor)
+    return Step(name, cluster.links(successor).get(follower, "none"), pause_ms)
 
 
-def show_fast_election(cluster: Cluster, puts: int, usual_pause_ms: float) -> None:
-    say("starting three new servers with --fast_election=direct")
-    for number in (1, 2, 3):
-        cluster.start(number, "--fast_election=direct")
-    for key in range(puts):
-        cluster.put(f"key{key}", f"v{key}")
+def show_fast_election(cluster: Cluster, puts: int, usual_pause_ms: float) -> Step:
+    start_all(cluster, "--fast_election=direct")
+    cluster.put_next(puts)
     cluster.await_alike(puts)
-    pause_ms = kill_leader(cluster, cluster.leader(), puts)
-    check_values(cluster, puts + 1)
+    step = kill_leader(cluster, cluster.leader(), "the same with --fast_election")
+    check_values(cluster)
     say(f"writes paused for {usual_pause_ms:.0f} ms without --fast_election, and for "
-        f"{pause_ms:.0f} ms with it")
+        f"{step.pause_ms:.0f} ms with it")
+    return step
 
 
-def drive(cluster, puts):
-    """Kills the leader and restarts all servers. Returns the result of kill_leader."""
-    say("starting three servers")
-    for number in (1, 2, 3):
-        cluster.start(number)
-    leader = cluster.leader()
-    say(f"server {leader} is the leader")
+def drive(cluster: Cluster, puts: int) -> list[Step]:
+    """Shows the fallback if there is a card, kills the leader, and restarts all servers."""
+    leader = start_all(cluster)
     say(f"kv put greeting hello: {cluster.client('put', 'greeting', 'hello')[1]}")
     say(f"kv get greeting: {cluster.client('get', 'greeting')[1]}")
     follower = next(n for n in cluster.processes if n != leader)
@@ -194,23 +272,21 @@ def drive(cluster, puts):
     if not response.startswith("ok "):
         raise RuntimeError(f"the response of server {follower} is {response!r}")
     say(f"server {follower}, a follower, forwarded a put to the leader: {response}")
-    for key in range(puts):
-        cluster.put(f"key{key}", f"v{key}")
-    say(f"{puts} more puts were acknowledged")
+    steps = (show_fallback(cluster, puts) if cluster.card
+             else [Step("all is well", "grpc", cluster.put_next(puts))])
+    say(f"{cluster.puts} more puts were acknowledged")
     cluster.show()
 
-    pause_ms = kill_leader(cluster, leader, puts)
-    for key in range(puts + 1, 2 * puts):
-        cluster.put(f"key{key}", f"v{key}")
-    check_values(cluster, 2 * puts)
-    say(f"found all {2 * puts} acknowledged puts")
-    cluster.show()
+    leader = cluster.leader()
+    steps.append(kill_leader(cluster, leader, "the leader is killed"))
+    cluster.put_next(puts - 1)
+    check_values(cluster)
+    say(f"found all {cluster.puts} acknowledged puts")
 
     say(f"starting server {leader} again")
     cluster.start(leader)
-    fingerprint = cluster.await_alike(2 * puts + 2)
-    say(f"all servers have the same {2 * puts + 2} keys (fingerprint {fingerprint})")
-    cluster.show()
+    fingerprint = cluster.await_alike(cluster.puts + 2)
+    say(f"all servers have the same {cluster.puts + 2} keys (fingerprint {fingerprint})")
 
     say("restarting all servers")
     for number in (1, 2, 3):
@@ -219,11 +295,10 @@ def drive(cluster, puts):
             raise RuntimeError(f"server {number} exited with status {status}")
     for number in (1, 2, 3):
         cluster.start(number)
-    check_values(cluster, 2 * puts)
-    cluster.await_alike(2 * puts + 2)
-    say(f"found all {2 * puts} acknowledged puts after the restart")
-    cluster.show()
-    return pause_ms
+    check_values(cluster)
+    cluster.await_alike(cluster.puts + 2)
+    say(f"found all {cluster.puts} acknowledged puts after the restart")
+    return steps
 
 
 def catch_up_by_snapshot(cluster, keys, mib):
@@ -281,87 +356,80 @@ class Load:
 
 
 def stay(cluster, hawserctl):
-    """Keeps the cluster running until Ctrl-C."""
+    """Writes keys until KeyboardInterrupt is raised."""
+    leader = start_all(cluster)
     for number in (1, 2, 3):
-        cluster.start(number)
-    say(f"server {cluster.leader()} is the leader")
-    for number in (1, 2, 3):
-        say(f"server {number}: http://{cluster.pages[number]}/   {hawserctl} "
-            f"--address={cluster.admins[number]} top   (process {cluster.processes[number].pid})")
-    say("writing 100 keys a second; press Ctrl-C to end the cluster")
-    with Load(cluster):
-        try:
-            signal.pause()
-        except KeyboardInterrupt:
-            say("ending the cluster")
+        say(f"server {number}: http://{cluster.pages[number]}/   "
+            f"(hawserctl: {cluster.admins[number]}, process {cluster.processes[number].pid})"
+            + "   the leader" * (number == leader))
+    say(f"to watch the leader's streams in another terminal:\n"
+        f"    {shlex.quote(hawserctl)} --address={cluster.admins[leader]} top")
+    if cluster.card:
+        for verb in ("cut", "restore"):
+            say(f"to {verb} RDMA:\n    {shlex.join(cluster.card_command(verb))}")
+    say("writing up to 100 keys a second; press Ctrl-C to end the cluster")
+    Load(cluster).run()  # On this thread, Ctrl-C also interrupts a put that waits.
 
 
-def show_failover(cluster):
-    """Cuts and restores the wire of the virtual machine of tools/rdma_vm."""
-    for number in (1, 2, 3):
-        cluster.start(number)
-    leader = cluster.leader()
-    follower = next(n for n in cluster.processes if n != leader)
-    port = str(follower - 1)  # Port 0 has the address 10.77.0.1, which server 1 uses.
-
-    def await_link(link):
-        begin = time.monotonic()
-        while f"to {follower}: up, {link}" not in cluster.ask(leader, "status"):
-            if time.monotonic() > begin + 2 * ELECTION_PATIENCE_S:
-                raise RuntimeError(f"messages to server {follower} do not use {link}")
-            time.sleep(0.05)
-        say(f"messages from server {leader} to server {follower} use {link} after "
-            f"{time.monotonic() - begin:.1f} s")
-        cluster.show()
-
-    with Load(cluster):
-        await_link("rdma")
-        say(f"cutting the wire of server {follower}")
-        subprocess.run(["rdma_wire", "cut", port], check=True)
-        await_link("grpc")
-        say("restoring the wire")
-        subprocess.run(["rdma_wire", "heal", port], check=True)
-        await_link("rdma")
-    say("all servers kept their connections and their leader"
-        if cluster.leader() == leader else f"server {cluster.leader()} is the leader now")
+def print_steps(steps: list[Step]) -> None:
+    print(f"\n{'step':<31}{'link':<15}longest pause")
+    for step in steps:
+        print(f"{step.name:<31}{LINK_NAMES.get(step.link, step.link):<15}{step.pause_ms:>10.0f} ms")
+    print()
 
 
-def main():
+def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("program", help="path of the program kv")
     parser.add_argument("--puts", type=int, default=200,
-                        help="number of puts before the leader is killed, and after that")
+                        help="number of puts in each step")
     parser.add_argument("--directory",
                         help="directory for data and logs, which is kept; default: a temporary one")
-    parser.add_argument("--snapshot_mib", type=int, default=256,
+    parser.add_argument("--snapshot_mib", type=int, default=32,
                         help="size of the snapshot with which a server without data catches up")
     parser.add_argument("--grpc_only", action="store_true", help="do not use RDMA")
     parser.add_argument("--stay", action="store_true",
                         help="only start the servers and write keys, until Ctrl-C")
     parser.add_argument("--hawserctl", default="hawserctl", help="path of hawserctl, for --stay")
-    parser.add_argument("--failover", action="store_true",
-                        help="cut and restore the RDMA wire of the virtual machine")
+    parser.add_argument("--rdma", "--failover", action="store_true",
+                        help="only cut and restore RDMA")
+    parser.add_argument("--card",
+                        help="path of hawser-card; without it, --rdma must run in tools/rdma_vm")
     arguments = parser.parse_args()
+    if arguments.rdma and arguments.grpc_only:
+        parser.error("--rdma and --grpc_only exclude each other")
+    return arguments
+
+
+def main():
+    arguments = parse_arguments()
     # Ends the servers too.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     directory = arguments.directory or tempfile.mkdtemp(prefix="hawser_demo_")
     flags = ["--grpc_only"] if arguments.grpc_only else []
     # The values of 1 MiB come last, and some of them remain in the log.
     flags.append(f"--snapshot_entries={max(arguments.snapshot_mib // 2, 8)}")
-    cluster = Cluster(arguments.program, directory, flags, rdma=arguments.failover)
+    card = None if arguments.grpc_only else arguments.card
+    cluster = Cluster(arguments.program, directory, flags, arguments.rdma, card)
+    status = 0
     try:
         if arguments.stay:
             stay(cluster, arguments.hawserctl)
-        elif arguments.failover:
-            show_failover(cluster)
+        elif arguments.rdma:
+            start_all(cluster)
+            print_steps(show_fallback(cluster, arguments.puts))
         else:
-            pause_ms = drive(cluster, arguments.puts)
-            catch_up_by_snapshot(cluster, 2 * arguments.puts + 2, arguments.snapshot_mib)
+            steps = drive(cluster, arguments.puts)
+            catch_up_by_snapshot(cluster, cluster.puts + 2, arguments.snapshot_mib)
             cluster.kill_all()
-            cluster = Cluster(arguments.program, f"{directory}/fast_election", flags)
-            show_fast_election(cluster, arguments.puts, pause_ms)
+            cluster = Cluster(arguments.program, f"{directory}/fast_election", flags, card=card)
+            print_steps([*steps, show_fast_election(cluster, arguments.puts, steps[-1].pause_ms)])
+        say("no acknowledged put was lost")
+    except KeyboardInterrupt:
+        say("ending the cluster")
+        status = 0 if arguments.stay else 128 + signal.SIGINT
     except RuntimeError as error:
-        if arguments.failover and not arguments.directory:
+        if arguments.rdma and not card and not arguments.directory:
             # The temporary directory ends with the virtual machine.
             cluster.print_logs()
             print(f"demo: error: {error}; the logs end with the lines above", file=sys.stderr)
@@ -372,9 +440,7 @@ def main():
         cluster.kill_all()
     if not arguments.directory:
         shutil.rmtree(directory)
-    if not arguments.stay and not arguments.failover:
-        say("no acknowledged put was lost")
-    return 0
+    return status
 
 
 if __name__ == "__main__":
