@@ -90,6 +90,8 @@ void SetNetwork(Options* options) {
   if (absl::GetFlag(FLAGS_grpc_only)) options->link_policy = LinkPolicy::kGrpc;
   if (absl::GetFlag(FLAGS_compression)) options->compression = Compression::kOn;
   options->rdma_listen_address = absl::GetFlag(FLAGS_rdma_address);
+  // A user who restores the link of the emulated card is waiting for RDMA to return.
+  if (std::getenv("HAWSER_CARD") != nullptr) options->tuning.rdma_retry_ms_max = 2000;
   options->allow_insecure_network = absl::GetFlag(FLAGS_allow_insecure_network);
   options->tls_certificate_file = absl::GetFlag(FLAGS_tls_certificate_file);
   options->tls_key_file = absl::GetFlag(FLAGS_tls_key_file);
@@ -124,9 +126,6 @@ int Serve(const std::map<raft_id, KvServerOptions::Member>& members) {
   options.join = absl::GetFlag(FLAGS_join);
   options.snapshot_entries = absl::GetFlag(FLAGS_snapshot_entries);
   SetNetwork(&options.io.transport);
-  options.has_emulated_card = std::getenv("HAWSER_CARD") != nullptr;
-  // A user who restores the emulated link watches for the return of RDMA.
-  if (options.has_emulated_card) options.io.transport.tuning.rdma_retry_ms_max = 2000;
   SetAdmin(&options.admin);
   if (!SetElection(&options.io.transport)) return Fail("--fast_election must be off, on or direct");
   if (members.count(options.id) == 0) return Fail("--id is not in --servers");

@@ -340,7 +340,7 @@ std::string KvServer::Status() {
                           static_cast<double>(transfer.bytes_received) / (1 << 20));
   }
   for (const PeerStatus& peer : status.peers) {
-    const bool emulated = options_.has_emulated_card && peer.link == LinkKind::kRdma;
+    const bool emulated = peer.rdma_emulated && peer.link == LinkKind::kRdma;
     absl::StrAppendFormat(
         &text, "\n  to %d: %s, %s (%s%s), rtt %d us, sent %d, received %d, lost %d", peer.node,
         PeerStateName(peer.state), LinkKindName(peer.link), emulated ? "emulated; " : "",

@@ -31,8 +31,6 @@ struct KvServerOptions {
   // directory is initialized with the configuration, and Raft would mistake it for a part of the
   // log.
   bool join = false;
-  // True if the process runs under hawser-card.
-  bool has_emulated_card = false;
   libraft::RaftIoOptions io;
   // Without a listen address, there is no admin server.
   admin::AdminOptions admin;
