@@ -55,7 +55,7 @@ class DemoTest(unittest.TestCase):
             browser.screenshot(f"demo_{state}")
 
     def test_demo_prints_the_link_and_the_pause_of_each_step(self) -> None:
-        demo = self.start("--puts=10", "--snapshot_mib=1")
+        demo = self.start("--puts=10", "--snapshot_mib=16")
         output, _ = demo.communicate()
         self.assertEqual(0, demo.returncode, output)
         self.assertRegex(output, r"all is well +emulated RDMA +\d+ ms\nRDMA is cut +gRPC +\d+ ms\n"
