@@ -1,6 +1,7 @@
 // A replicated key-value store on libraft and Hawser, and its client. See docs/tutorial.md.
 
 #include <cstdio>
+#include <cstdlib>
 #include <string>
 #include <vector>
 
@@ -89,6 +90,8 @@ void SetNetwork(Options* options) {
   if (absl::GetFlag(FLAGS_grpc_only)) options->link_policy = LinkPolicy::kGrpc;
   if (absl::GetFlag(FLAGS_compression)) options->compression = Compression::kOn;
   options->rdma_listen_address = absl::GetFlag(FLAGS_rdma_address);
+  // A user who restores the link of the emulated card is waiting for RDMA to return.
+  if (std::getenv("HAWSER_CARD") != nullptr) options->tuning.rdma_retry_ms_max = 2000;
   options->allow_insecure_network = absl::GetFlag(FLAGS_allow_insecure_network);
   options->tls_certificate_file = absl::GetFlag(FLAGS_tls_certificate_file);
   options->tls_key_file = absl::GetFlag(FLAGS_tls_key_file);
