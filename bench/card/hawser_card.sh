@@ -20,6 +20,12 @@ die() {
   exit 1
 }
 
+# check_owner DIRECTORY: the card follows links in the directory, and trusts the sockets in it.
+check_owner() {
+  [[ -O $1 && $(stat -L -c %A -- "$1") != ????????w? ]] ||
+    die "$1 belongs to another user, or everybody can write to it; use a directory of your own"
+}
+
 # run DIRECTORY PROGRAM [ARGUMENT...]: replaces this process with the program.
 run() {
   local library
@@ -28,6 +34,7 @@ run() {
   [[ $library != *[\ :]* ]] || die "cannot preload $library, whose path has a space or a colon"
   (umask 077; mkdir -p -- "$1")
   HAWSER_CARD=$(readlink -f -- "$1")
+  check_owner "$HAWSER_CARD"
   if [[ -s $1/switches ]] && (($(od -An -N4 -tu4 < "$1/switches") != 0)); then
     echo "hawser-card: the emulated link is cut; to restore it, run: hawser-card restore $1" >&2
   fi
@@ -41,6 +48,7 @@ run() {
 # set_cut DIRECTORY BYTES: overwrites the first switch. Programs map the file, so it keeps its size.
 set_cut() {
   [[ -f $1/switches ]] || die "no program has used the card in $1; see hawser-card --help"
+  check_owner "$1"
   printf %b "$2" 1<> "$1/switches"
 }
 

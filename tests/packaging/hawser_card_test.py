@@ -41,6 +41,12 @@ class HawserCardTest(unittest.TestCase):
         self.assertEqual(bytes(12), Path(self.scratch, "old/switches").read_bytes())
         self.assertEqual("", self.card("run", "old", "true"))
 
+    def test_directory_to_which_everybody_can_write_is_refused(self) -> None:
+        self.card("run", "open", "true")
+        Path(self.scratch, "open").chmod(0o1777)
+        for command in (("run", "open", "true"), ("cut", "open")):
+            self.assertIn("use a directory of your own", self.card(*command, code=1))
+
     def test_mistakes_are_explained(self) -> None:
         self.assertIn("no program has used the card in .", self.card("cut", ".", code=1))
         self.assertIn("needs a directory and a program", self.card("run", "true", code=1))

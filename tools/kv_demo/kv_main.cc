@@ -91,7 +91,9 @@ void SetNetwork(Options* options) {
   if (absl::GetFlag(FLAGS_compression)) options->compression = Compression::kOn;
   options->rdma_listen_address = absl::GetFlag(FLAGS_rdma_address);
   // A user who restores the link of the emulated card is waiting for RDMA to return.
-  if (std::getenv("HAWSER_CARD") != nullptr) options->tuning.rdma_retry_ms_max = 2000;
+  if (std::getenv("HAWSER_CARD") != nullptr) {
+    options->tuning.rdma_retry_ms_max = options->tuning.rdma_quarantine_ms = 2000;
+  }
   options->allow_insecure_network = absl::GetFlag(FLAGS_allow_insecure_network);
   options->tls_certificate_file = absl::GetFlag(FLAGS_tls_certificate_file);
   options->tls_key_file = absl::GetFlag(FLAGS_tls_key_file);
