@@ -94,6 +94,20 @@ TEST_F(CodecStateTest, AppendKeepsNothingOfMessageBefore) {
   }
 }
 
+TEST_F(CodecStateTest, ResponseKeepsNothingOfMessageBefore) {
+  for (const uint64_t group : {0, 1, 0, 1}) {
+    MessageView rejection = Response(group);
+    rejection.reject = true;
+    rejection.reject_hint = 7;
+    for (const MessageView& other : {rejection, Append(group, 1)}) {
+      Send(group, other);
+      EXPECT_FALSE(decoded_.is_plain_response);
+      for (int i = 0; i < 3; ++i) Send(group, Response(group));
+      EXPECT_TRUE(decoded_.is_plain_response);
+    }
+  }
+}
+
 TEST_F(CodecStateTest, EntriesWithPresentZerosArePredicted) {
   uint64_t bytes = 0;
   for (const size_t count : {1, 1, 1, 3, 1}) bytes += Send(0, Append(0, count));

@@ -58,6 +58,31 @@ TEST_F(SendingTest, FrameUsesCreditForItsBytesOnly) {
   EXPECT_EQ(links_.probe.gathered_bytes, 2 * kGrpcCreditUnitBytes + 100);
 }
 
+TEST_F(SendingTest, BatchIsGatheredUnlessItsEntriesAreSmallOrTooMany) {
+  Open();
+  links_.probe.gather_max = kGatherSegmentsMax;
+  const std::string text = Text(5000);
+  const auto gathered_of = [&](size_t count, size_t bytes) {
+    std::vector<EntryView> entries(count);
+    std::vector<std::string> expected;
+    for (size_t i = 0; i < count; ++i) {
+      entries[i].data = absl::string_view(text).substr(i, bytes);
+      expected.emplace_back(entries[i].data);
+    }
+    MessageView append = TestMessage(MessageType::kApp);
+    append.entries = entries;
+    EXPECT_EQ(a_->Send(2, 0, append, holds_.Next()), SendResult::kAccepted);
+    cluster_.RunFor(10);
+    EXPECT_EQ(std::exchange(b_->raft.messages, {}).at(0).data, expected);
+    return std::exchange(links_.probe.gathered_bytes, 0);
+  };
+  EXPECT_EQ(gathered_of(16, 4096), 16 * 4096u);
+  EXPECT_EQ(gathered_of(kGatherSegmentsMax, 1024), kGatherSegmentsMax * 1024);
+  EXPECT_EQ(gathered_of(kGatherSegmentsMax + 1, 1024), 0u);
+  EXPECT_EQ(gathered_of(16, 1023), 0u);
+  EXPECT_EQ(holds_.released(), 4);
+}
+
 TEST_F(SendingTest, MessageThatCannotBePredictedIsNotQueuedIfNothingWaits) {
   Open();
   Append(1, Text(5000));

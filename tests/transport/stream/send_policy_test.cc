@@ -40,6 +40,16 @@ TEST_F(SendPolicyTest, WindowStaysAheadOfSlowStart) {
   }
 }
 
+TEST_F(SendPolicyTest, LargerWriteTakesAtMostAMillisecond) {
+  const auto write_bytes_at = [this](uint64_t bytes_per_ms) {
+    policy_.OnPath({bytes_per_ms, kMs, kMs}, now_ns_);
+    return policy_.limits().write_bytes;
+  };
+  EXPECT_EQ(write_bytes_at(125000), 256 * 1024u);
+  EXPECT_EQ(write_bytes_at(500000), 500000u);
+  EXPECT_EQ(write_bytes_at(5000000), 1024 * 1024u);
+}
+
 TEST_F(SendPolicyTest, OwnQueueShrinksWhileThePathStaysFull) {
   policy_.OnPong(3 * kMs);
   for (int i = 0; i < 10000; ++i) Saturate(3);
