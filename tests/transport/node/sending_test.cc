@@ -83,6 +83,19 @@ TEST_F(SendingTest, BatchIsGatheredUnlessItsEntriesAreSmallOrTooMany) {
   EXPECT_EQ(holds_.released(), 4);
 }
 
+TEST_F(SendingTest, EntriesOfAFewKibShareAFrame) {
+  Open();
+  links_.probe.gather_max = kGatherSegmentsMax;
+  const uint64_t before = Status().frames_sent;
+  const TestAppend append(1, Text(4096));
+  for (int i = 0; i < 28; ++i) {
+    ASSERT_EQ(a_->Send(2, 0, append.view(), holds_.Next()), SendResult::kAccepted);
+  }
+  ASSERT_TRUE(Arrive(28));
+  EXPECT_EQ(Status().frames_sent - before, 2u);
+  EXPECT_EQ(b_->raft.messages.back().data.at(0), Text(4096));
+}
+
 TEST_F(SendingTest, MessageThatCannotBePredictedIsNotQueuedIfNothingWaits) {
   Open();
   Append(1, Text(5000));
