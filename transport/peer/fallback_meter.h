@@ -14,9 +14,6 @@
 
 namespace hawser {
 
-// The cause of a failure that the peer has noticed first.
-inline constexpr char kGivenUpByPeer[] = "the peer has given up the link; its status has the cause";
-
 // Measures from the failure of a link until the stream is up on another one, and keeps the last
 // result.
 //

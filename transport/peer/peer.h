@@ -343,6 +343,10 @@ class Peer {
   // Ends the epochs of the receiving direction.
   void Fence();
   void CheckSwitchDeadline();
+  // Returns for how long this node has waited for a response on `link`, which can be nullptr.
+  int64_t WaitedNs(const Session* link) const;
+  // Describes a failure of `link` that the peer has noticed first.
+  std::string GivenUpText(const Session* link) const;
   // Counts a failure of a link that another link can replace. `failed` can be nullptr.
   void CountFallback(const Session* failed, absl::string_view cause);
   CloseReason Consume(Session* link, const FrameHeader& header, absl::string_view body,

@@ -51,7 +51,7 @@ void Peer::OnControl(Session* link, const Control& control) {
       // The request is repeated on each link.
       if (!epochs_.IsFenceNeeded(control.epoch)) return;
       if (state_ == PeerState::kUp && links_.has_both_kinds()) {
-        CountFallback(epochs_.sending(), kGivenUpByPeer);
+        CountFallback(epochs_.sending(), GivenUpText(epochs_.sending()));
       }
       Fence();
       epochs_.FenceUpTo(control.epoch);
