@@ -91,6 +91,11 @@ class NuRaftInternals {
     server_.restart_election_timer();
   }
 
+  // Restarts the election timer, unless raft_server::shutdown may be dropping the scheduler.
+  void RestartElectionTimer() {
+    if (!HasEnded(server_)) server_.restart_election_timer();
+  }
+
   // Makes a leader step down if its leadership has expired.
   void CheckLeadership() { (server_.*&Access::check_leadership_validity)(); }
 

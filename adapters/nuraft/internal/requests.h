@@ -27,6 +27,7 @@
 #include "adapters/nuraft/internal/refusals.h"
 #include "adapters/nuraft/internal/sessions.h"
 #include "adapters/nuraft/internal/timers.h"
+#include "adapters/nuraft/internals.h"
 #include "adapters/nuraft/voter.h"
 #include "base/log.h"
 #include "base/one_thread.h"
@@ -114,7 +115,7 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
     Enqueue(thread, [this, server, term] {
       progress_waits_ = false;
       if (term == 0 || server->get_term() != term) return;
-      Try([&] { server->restart_election_timer(); });
+      Try([&] { NuRaftInternals(server.get()).RestartElectionTimer(); });
     });
   }
 
@@ -245,7 +246,7 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
       response->set_ctx(NuRaftDescribeConflict(replica.server.get(), *open.request));
       // NuRaft lets the timer run while the leader searches for the last common entry. If that
       // takes longer than a timeout, each election begins the search again.
-      replica.server->restart_election_timer();
+      NuRaftInternals(replica.server.get()).RestartElectionTimer();
     }
     return may_accept || !response->get_accepted() ? response : nullptr;
   }
