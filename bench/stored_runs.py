@@ -59,6 +59,7 @@ def _transport(short: bool) -> Iterator[Run]:
         f"$PROGRAMS/replicate --contestants={workload} {flags} --noprogress"
         for workload in ("hawser,tcp,etcd,grpc_batch --depth=1,256",
                          "hawser,tcp --tls --depth=1,256",
+                         "hawser,tcp --entry_bytes=4096 --depth=256",
                          "hawser,tcp --entry_bytes=65536 --depth=16")))
     yield Run("codec", ("codec",), 300,
               (f"$PROGRAMS/codec --quick --turns={3 if short else 51}",))

@@ -11,7 +11,7 @@ _TRANSPORTS = {
 }
 # In the order of the printed tables.
 _WORKLOADS = ("64 B, 1 in flight", "64 B, 256 in flight", "TLS, 64 B, 1 in flight",
-              "TLS, 64 B, 256 in flight", "64 KiB, 16 in flight")
+              "TLS, 64 B, 256 in flight", "4 KiB, 256 in flight", "64 KiB, 16 in flight")
 # The first table has the CPU time of these, from a more precise measurement.
 _IN_FIRST_TABLE = _WORKLOADS[:2]
 _CODECS = {
