@@ -32,6 +32,8 @@ run() {
   library=$(dirname "$(readlink -f "$0")")/../lib/hawser/libhawser_card.so
   [[ -r $library ]] || die "cannot read $library; install Hawser again"
   [[ $library != *[\ :]* ]] || die "cannot preload $library, whose path has a space or a colon"
+  [[ -d $1 || ! -e $1 ]] || die "$1 is not a directory; name the directory before the program"
+  type -P -- "$2" > /dev/null || die "cannot find the program $2"
   (umask 077; mkdir -p -- "$1")
   HAWSER_CARD=$(readlink -f -- "$1")
   check_owner "$HAWSER_CARD"

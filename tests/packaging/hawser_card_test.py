@@ -50,6 +50,8 @@ class HawserCardTest(unittest.TestCase):
     def test_mistakes_are_explained(self) -> None:
         self.assertIn("no program has used the card in .", self.card("cut", ".", code=1))
         self.assertIn("needs a directory and a program", self.card("run", "true", code=1))
+        self.assertIn("is not a directory", self.card("run", "/bin/true", "1", code=1))
+        self.assertIn("cannot find the program", self.card("run", "new", "missing", code=1))
         self.assertIn("hawser-card cut DIRECTORY", self.card("cut", code=1))
 
     def test_program_has_a_version_and_a_man_page(self) -> None:
