@@ -41,8 +41,6 @@ class NuRaftManager final : public ::nuraft::global_mgr,
     const std::shared_ptr<Server> found = Find(server);
     if (found == nullptr) return LiveAsLongAs(server);  // The server may never have started.
     found->open = false;
-    // A withdrawn announcement of a commit must still leave, unless the destructor is the caller.
-    if (server->is_leader() && !server->weak_from_this().expired()) SendAppends(server);
     // While the server accepts entries, the commits of a state machine that lags would never end.
     NuRaftInternals(server).MarkEnded();
     for (const NuRaftLoop::Kind kind : {NuRaftLoop::kRaft, NuRaftLoop::kCommits}) {

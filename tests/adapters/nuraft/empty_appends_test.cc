@@ -174,14 +174,6 @@ TEST_F(NuRaftEmptyAppendsTest, LeaderThatBecomesItsOwnQuorumAnnouncesTheCommit) 
   EXPECT_TRUE(Applies(2, 1));
 }
 
-TEST_F(NuRaftEmptyAppendsTest, LeaderThatShutsDownAnnouncesItsLastCommit) {
-  params_.return_method_ = nuraft::raft_params::blocking;
-  Start();
-  for (int i = 0; i < 40; ++i) Write();
-  leader().shutdown();
-  EXPECT_TRUE(Applies(2, 40));
-}
-
 TEST_F(NuRaftEmptyAppendsTest, YieldingLeaderAnnouncesItsLastCommit) {
   std::atomic<uint64_t> announced{0};
   callback_ = [&](Event::Type type, Event::Param* event) {
