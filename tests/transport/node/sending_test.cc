@@ -92,7 +92,7 @@ TEST_F(SendingTest, EntriesOfAFewKibShareAFrame) {
     ASSERT_EQ(a_->Send(2, 0, append.view(), holds_.Next()), SendResult::kAccepted);
   }
   ASSERT_TRUE(Arrive(28));
-  EXPECT_EQ(Status().frames_sent - before, 2u);
+  EXPECT_EQ(Status().frames_sent - before, 3u) << "a small frame, and two large ones";
   EXPECT_EQ(b_->raft.messages.back().data.at(0), Text(4096));
 }
 
