@@ -47,11 +47,9 @@ size_t CutForNic(const FrameChannel& frames, const SendStream::Fragments& fragme
 
 bool FrameSender::IsSentAlone(const QueuedMessage& message, bool has_company) const {
   if (message.payload_bytes < kSegmentsBytesMin) return false;
-  const bool is_small =
-      frames().kind() == LinkKind::kRdma
-          ? message.payload_bytes * kSharedPayloadsMin <= frames().frame_bytes_max()
-          : message.payload_bytes < kFragmentBytesMin;
-  return !(has_company && is_small) && CanGather(message.view, message.payload_bytes);
+  const bool shares = has_company && frames().kind() == LinkKind::kRdma &&
+                      message.payload_bytes * kSharedPayloadsMin <= frames().frame_bytes_max();
+  return !shares && CanGather(message.view, message.payload_bytes);
 }
 
 bool FrameSender::CanGather(const MessageView& view, uint64_t payload_bytes) const {

@@ -83,17 +83,24 @@ TEST_F(SendingTest, BatchIsGatheredUnlessItsEntriesAreSmallOrTooMany) {
   EXPECT_EQ(holds_.released(), 4);
 }
 
-TEST_F(SendingTest, EntriesOfAFewKibShareAFrame) {
+TEST_F(SendingTest, EntriesOfAFewKibShareFramesOnlyOnAFastPath) {
   Open();
   links_.probe.gather_max = kGatherSegmentsMax;
-  const uint64_t before = Status().frames_sent;
   const TestAppend append(1, Text(4096));
-  for (int i = 0; i < 28; ++i) {
-    ASSERT_EQ(a_->Send(2, 0, append.view(), holds_.Next()), SendResult::kAccepted);
-  }
-  ASSERT_TRUE(Arrive(28));
-  EXPECT_EQ(Status().frames_sent - before, 3u) << "a small frame, and two large ones";
-  EXPECT_EQ(b_->raft.messages.back().data.at(0), Text(4096));
+  const auto frames_of_burst = [&] {
+    const uint64_t before = Status().frames_sent;
+    for (int i = 0; i < 28; ++i) {
+      EXPECT_EQ(a_->Send(2, 0, append.view(), holds_.Next()), SendResult::kAccepted);
+    }
+    cluster_.RunFor(100);
+    EXPECT_EQ(std::exchange(b_->raft.messages, {}).at(27).data.at(0), Text(4096));
+    return Status().frames_sent - before;
+  };
+  EXPECT_EQ(frames_of_burst(), 28u);
+  links_.probe.path.congestion_window_bytes = 1000000;
+  links_.probe.path.round_trip_us = 100;
+  EXPECT_EQ(frames_of_burst(), 3u) << "from the queue: a small frame, and two large ones";
+  EXPECT_EQ(frames_of_burst(), 3u) << "without the queue, because the path is known";
 }
 
 TEST_F(SendingTest, MessageThatCannotBePredictedIsNotQueuedIfNothingWaits) {
