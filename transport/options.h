@@ -45,7 +45,7 @@ enum class RdmaSecurity : uint8_t {
 };
 static_assert(static_cast<int>(RdmaSecurity::kAead) == 3, "the numbers are sent on the wire");
 
-// Whether payloads are compressed with zstd. Both nodes must have another value than kOff.
+// Whether payloads are compressed with zstd. Both nodes must have a value other than kOff.
 enum class Compression : uint8_t {
   kOff,
   kAuto,    // While the network is the limit.
@@ -111,7 +111,7 @@ struct Options {
   // --- Diagnosis ---
 
   // Receives the log lines of this transport, on any thread. Must not block. If empty, they go
-  // where SetLogSink says, or to stderr.
+  // to the sink of SetLogSink, or to stderr. Does not receive the lines of an admin server.
   LogSink log_sink;
   // An existing directory in which all frames of all links are recorded, in plain text
   // (docs/troubleshooting.md). This reduces performance. If empty, nothing is recorded.
@@ -163,10 +163,9 @@ struct Options {
   // that is half empty accepts a message of any size.
   uint64_t append_queue_bytes_max = 256 * 1024 * 1024;
   uint64_t bulk_queue_bytes_max = 256 * 1024 * 1024;
-  // How many bytes a peer may send on gRPC before this node has handled them. Credit is
-  // granted in steps of 8 KiB.
-  // The default is enough for 1 Gbit/s at a round-trip time of 100 ms. The sender uses less of it
-  // if the data would only wait in the network or for the handler.
+  // How many bytes a peer may send on gRPC before this node has handled them. Credit is granted in
+  // steps of 8 KiB. The default is enough for 1 Gbit/s at a round-trip time of 100 ms. The sender
+  // uses less of it if the data would only wait in the network or for the handler.
   uint32_t receive_window_bytes = 16 * 1024 * 1024;
   // The maximum size of the received data that the application keeps with leases, for each peer. If
   // leases use more than half of it, received appends are copied to separate memory.

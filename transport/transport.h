@@ -106,15 +106,6 @@ class Transport {
   // ResourceExhausted (there are peers_max peers), FailedPrecondition (the transport has stopped).
   absl::Status AddPeer(NodeId node, std::vector<std::string> addresses);
 
-  // For Rafts that pass an address with each request, and never report that a server has left.
-  // Like AddPeer, but the peer becomes idle while nothing uses it (Options::peer_idle_ms), and does
-  // not count for peers_max. Like UpdatePeer if `node` is a peer. A peer for which AddPeer was
-  // called, before or afterwards, never becomes idle. Any other one that is not connected
-  // becomes idle at once when its addresses are taken away. While 1024 peers are active, a new one
-  // begins as idle.
-  // Errors: those of AddPeer, except AlreadyExists.
-  absl::Status SetPeerOnDemand(NodeId node, std::vector<std::string> addresses);
-
   // Changes the addresses of `node`, and ends a drain (see DrainPeer). Does not interrupt an
   // existing connection.
   // Errors: NotFound, InvalidArgument, FailedPrecondition (the transport has stopped).
@@ -153,7 +144,7 @@ class Transport {
   // Sets the members of `group`, including this node. Call it at the start and after each change of
   // the configuration, and with an empty list when this node leaves the group. The status then
   // judges the cluster by its voters, and uses their names. A voter and the other members stay
-  // connected even if they are peers on demand. Does not add or remove peers.
+  // connected even if they were added with SetPeerOnDemand. Does not add or remove peers.
   // Errors: InvalidArgument (a node is 0, or appears twice), FailedPrecondition (the transport has
   // stopped).
   absl::Status SetMembers(GroupId group, std::vector<GroupMember> members);
@@ -282,13 +273,6 @@ class Transport {
   // still count for the leader's lease; OnLeaderLost is then repeated when that time has passed.
   bool ConfirmLoss(const LeaderLoss& loss, const VoterState& state);
 
-  // Deprecated: use SetMembers, ReportLeader and ConfirmLoss. Notifies the other voters, which must
-  // be connected peers, that this voter has forgotten its leader after RaftHandler::OnEvidence. The
-  // report ends with ReportLeader, or when the evidence is taken back. Another call for the same
-  // term updates the log and the voters. Has no effect if this node is no voter or has no such
-  // evidence, or if a voter lacks the option.
-  void ReportLostLeader(LostLeader lost);
-
   // Promises that this process leads no group, serves no reads from a lease, and will do neither
   // again. Call it after the Raft has ended, and before Stop: peers then get Evidence::kStopped.
   void Resign();
@@ -316,7 +300,7 @@ class Transport {
   // there is nothing to do, waits until `deadline`; absl::InfinitePast() means not to wait.
   // Different threads can call Poll, one at a time. Returns -1 without doing anything if another
   // thread is inside Poll, or in LoopMode::kThread. With Options::fast_election, a thread of the
-  // transport sends signs of life while the next call is late (docs/elections.md).
+  // transport sends keepalives while the next call is late (docs/elections.md).
   int Poll(absl::Time deadline);
 
   // Like Poll without waiting, for applications that watch WaitFd. Returns true if work may be
@@ -350,6 +334,15 @@ class Transport {
   const std::string& listen_address() const;
 
   // --- For adapters and for interfaces of other languages ---
+
+  // For Rafts that pass an address with each request, and never report that a server has left.
+  // Like AddPeer, but the peer becomes idle while nothing uses it (Options::peer_idle_ms), and does
+  // not count for peers_max. Like UpdatePeer if `node` is a peer. A peer for which AddPeer was
+  // called, before or afterwards, never becomes idle. Any other one that is not connected
+  // becomes idle at once when its addresses are taken away. While 1024 peers are active, a new one
+  // begins as idle.
+  // Errors: those of AddPeer, except AlreadyExists.
+  absl::Status SetPeerOnDemand(NodeId node, std::vector<std::string> addresses);
 
   // Calls `send`, which can call Send any number of times, and sends these messages before it
   // returns, instead of in the next Poll. Returns false without calling `send` if another thread
@@ -395,6 +388,15 @@ class Transport {
   // Lets the peers of this node read `status`, until the next call. A peer reads it by calling the
   // endpoint kStatusEndpoint with an empty request. admin::AdminServer uses this.
   void ShareStatus(std::string status);
+
+  // --- Deprecated ---
+
+  // Deprecated: use SetMembers, ReportLeader and ConfirmLoss. Notifies the other voters, which must
+  // be connected peers, that this voter has forgotten its leader after RaftHandler::OnEvidence. The
+  // report ends with ReportLeader, or when the evidence is taken back. Another call for the same
+  // term updates the log and the voters. Has no effect if this node is no voter or has no such
+  // evidence, or if a voter lacks the option.
+  void ReportLostLeader(LostLeader lost);
 
  private:
   struct Impl;

@@ -78,9 +78,9 @@ struct Tuning {
   uint32_t rdma_spin_us_max = 50;
   // If a send is not acknowledged within 4.096 us * 2^rdma_ack_timeout_exponent, the device repeats
   // it up to rdma_retries times, and then the link has failed. With the defaults, this takes 0.5 to
-  // 3 s, because some devices wait longer than they are told, and others only for the timers of
-  // their own (docs/rdma.md). It matters only if nothing arrives on gRPC either. Some devices
-  // retry forever if rdma_retries is 7, so 6 is the maximum.
+  // 3 s, because some devices raise this timeout or ignore it (docs/rdma.md). It matters only if
+  // nothing arrives on gRPC either. Some devices retry forever if rdma_retries is 7, so 6 is the
+  // maximum.
   uint32_t rdma_ack_timeout_exponent = 14;
   uint32_t rdma_retries = 6;
   // How long a ticket for an RDMA connection is valid.

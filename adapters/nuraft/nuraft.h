@@ -111,9 +111,20 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
                               public std::enable_shared_from_this<NuRaftTransport>,
                               private RaftHandler {
  public:
-  // Opens the port. Uses the id of the server in `state_manager` as node_id. Set listen_address:
-  // without it, the address follows from the server's endpoint (docs/nuraft.md), and a server that
-  // restarts while it joins has none. Such a server logs an error, and can only dial.
+  // Opens the port. Uses the id of the server in `state_manager` as node_id. Set listen_address.
+  // Without it, the server's own endpoint in its stored configuration decides where it listens:
+  // - An address of the machine, a name for one, or 0.0.0.0: at the endpoint.
+  // - localhost or a loopback address, in a cluster of several servers that all have such
+  //   endpoints: at the endpoint.
+  // - A name that /etc/hosts maps to 127.0.1.1, as on Debian and Ubuntu: on all interfaces of IPv4,
+  //   with a warning.
+  // - Any other loopback endpoint, including that of a cluster's only server: at the endpoint, and
+  //   at the IPv4 addresses that the machine has at startup, with a warning.
+  // - A name that does not resolve yet, as in a new pod, or an address that the machine does not
+  //   have: on all interfaces of IPv4, with a warning.
+  // - No endpoint, after a restart while the server joins: at a random port of loopback, with an
+  //   error in the log. The server can then only dial.
+  // Addresses other than loopback are opened only with TLS or allow_insecure_network.
   //
   // Connections are accepted after listen or the first request of this server, so that
   // other servers wait until NuRaft can handle their requests. `asio` can contain callbacks for
