@@ -45,10 +45,17 @@ size_t CutForNic(const FrameChannel& frames, const SendStream::Fragments& fragme
 
 }  // namespace
 
+bool FrameSender::PrefersSharedFrame(uint64_t payload_bytes) const {
+  if (frames().kind() == LinkKind::kRdma) {
+    return payload_bytes * kSharedPayloadsMin <= frames().frame_bytes_max();
+  }
+  // Only a large write has enough of these payloads to fill a large frame.
+  return payload_bytes < kFragmentBytesMin && frames().limits().HasLargeWrites();
+}
+
 bool FrameSender::IsSentAlone(const QueuedMessage& message, bool has_company) const {
   if (message.payload_bytes < kSegmentsBytesMin) return false;
-  const bool shares = has_company && frames().kind() == LinkKind::kRdma &&
-                      message.payload_bytes * kSharedPayloadsMin <= frames().frame_bytes_max();
+  const bool shares = has_company && PrefersSharedFrame(message.payload_bytes);
   return !shares && CanGather(message.view, message.payload_bytes);
 }
 

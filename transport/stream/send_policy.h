@@ -20,6 +20,8 @@ struct SendLimits {
     const size_t share = window_bytes - std::min(other, window_bytes - window_bytes / 4);
     return share - std::min(own, share);
   }
+  // Returns true if a write may be larger than by default, which needs a TCP path above 2 Gbit/s.
+  bool HasLargeWrites() const { return write_bytes > SendLimits().write_bytes; }
 
   size_t window_bytes = 256 * 1024;  // What may be unacknowledged.
   size_t unsent_bytes = 128 * 1024;  // What the kernel may hold and not have sent.
