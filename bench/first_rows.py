@@ -210,11 +210,12 @@ def rates(programs: Path) -> list[Row]:
         series, limit = _replicate(programs, "entries_per_second", f"--line={mbit}mbit",
                                    "--depth=256", "--contestants=hawser_poll,tcp_short,etcd",
                                    "--seconds=0.08", "--rounds=2", "--turns=5")
-        limits.append(f"{limit} on {link}")
+        if limit != "nothing":
+            limits.append(f"{limit} on {link}")
         rows += [compared(f"entries per second on {link}", words, series["hawser_poll"],
                           series[name], per_start=5)._replace(more_is_better=True)
                  for name, words in (("etcd", "etcd's formats"), ("tcp_short", "TCP with varints"))]
-    note = f"What held entries back in Hawser's own queues: {'; '.join(limits)}."
+    note = f"What held entries back in Hawser's own queues: {'; '.join(limits)}." if limits else ""
     return [rows[0]._replace(note=note), *rows[1:]]
 
 

@@ -73,7 +73,8 @@ def report(answers: dict[str, list[Row] | Exception], is_busy: bool) -> str:
                for reason, subjects in left_out.items())]
     if is_busy:
         notes.append("Other programs were running, so the times are not reliable.")
-    return "\n\n".join([f"Hawser {origin.version()} on {origin.machine()}", table(rows),
+    title = f"Hawser {origin.version()} on {origin.machine()}, {origin.kernel()}"
+    return "\n\n".join([title, table(rows),
                         *(textwrap.fill(note, COLUMNS, break_on_hyphens=False) for note in notes)])
 
 

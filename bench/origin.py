@@ -1,8 +1,9 @@
-"""Describes the version and the machine from which a result comes."""
+"""Describes the version, the machine and the settings from which a result comes."""
 
 import os
 import platform
 import re
+import shlex
 import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
@@ -14,6 +15,16 @@ def machine() -> str:
         model = re.search(r"^model name\s*: (.*)", file.read(), re.MULTILINE)
     cores = len(os.sched_getaffinity(0))
     return f"{cores} core{'s' * (cores > 1)} of {model[1] if model else platform.machine()}"
+
+
+def kernel() -> str:
+    return f"{platform.system()} {platform.release()}"
+
+
+def exports() -> list[str]:
+    """Returns commands that set the inherited variables with which members change their options."""
+    return [f"export {name}={shlex.quote(value)}" for name, value in sorted(os.environ.items())
+            if name.startswith("MEMBER_")]
 
 
 def machine_is_busy() -> bool:

@@ -105,8 +105,9 @@ def measure(run: Run, short: bool) -> bool:
     if not stored_results.tables_in(text):
         return False
     caveats = ["on a busy machine"] * is_busy + ["in a short form"] * short
-    head = [*(f"command: {command}" for command in run.commands), f"date: {datetime.date.today()}",
-            f"version: {origin.version()}", f"machine: {origin.machine()}",
+    head = [*(f"command: {command}" for command in (*origin.exports(), *run.commands)),
+            f"date: {datetime.date.today()}", f"version: {origin.version()}",
+            f"machine: {origin.machine()}", f"kernel: {origin.kernel()}",
             *(f"caveat: {caveat}" for caveat in caveats)]
     (DIRECTORY / f"{run.name}.txt").write_text(
         stored_results.sealed(run.name, "\n".join([*head, "", text])), encoding="utf-8")

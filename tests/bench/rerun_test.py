@@ -38,6 +38,12 @@ class RerunTest(unittest.TestCase):
         self.assertEqual((result.tables, result.commands, result.caveats),
                          ([[{"a": "1", "b": "2"}]], [PRINT_TABLE], ["on a busy machine"]))
 
+    def test_result_has_the_kernel_and_inherited_options(self) -> None:
+        with unittest.mock.patch.dict(os.environ, MEMBER_OPTIONS="a=1 b=2"):
+            self.assertTrue(self.measure(PRINT_TABLE))
+        self.assertIn(os.uname().release, self.stored().kernel)
+        self.assertIn("export MEMBER_OPTIONS='a=1 b=2'", self.stored().commands)
+
     def test_failed_empty_or_late_run_keeps_the_last_result(self):
         self.assertTrue(self.measure(PRINT_TABLE))
         self.assertFalse(self.measure(PRINT_TABLE, "false", "true"))

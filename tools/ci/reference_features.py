@@ -33,7 +33,8 @@ _CARD = {
 
 
 def origin(read: Read) -> str:
-    return f"All results are of version {load(read, FIRST).version}. Each names its machine.\n"
+    return (f"All results are of version {load(read, FIRST).version}. "
+            "Each table names its machine and its kernel.\n")
 
 
 def first_table(read: Read) -> str:

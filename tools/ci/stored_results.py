@@ -22,6 +22,7 @@ class Stored(NamedTuple):
     date: str
     version: str
     machine: str
+    kernel: str
     caveats: list[str]
     text: str
     tables: list[list[Row]]
@@ -60,7 +61,8 @@ def _parse(read: Read, name: str) -> Stored:
         return re.findall(f"^{field}: (.*)", head, re.MULTILINE)
 
     return Stored(values("command"), values("date")[0], values("version")[0], values("machine")[0],
-                  values("caveat"), text, tables_in(text))
+                  (values("kernel") or ["an unrecorded kernel"])[0], values("caveat"), text,
+                  tables_in(text))
 
 
 def load(read: Read, name: str) -> Stored:
@@ -124,6 +126,13 @@ def caveat(*results: Stored) -> str:
     return f"\n**Not reliable:** measured {' and '.join(caveats)}.\n" if caveats else ""
 
 
+def systems(*results: Stored) -> str:
+    """Returns the machines and the kernels on which the results were measured."""
+    machines = sorted({result.machine for result in results})
+    kernels = sorted({result.kernel for result in results})
+    return f"{' and '.join(machines)}, with {' and '.join(kernels)}"
+
+
 def footer(*results: Stored) -> str:
     """Returns when and where the results of one table were measured, and their commands."""
     machine, *others = sorted({result.machine for result in results})
@@ -132,5 +141,5 @@ def footer(*results: Stored) -> str:
                          f"some of {others[0]}; run bench/rerun.py for all its Rafts")
     dates = " and ".join(sorted({result.date for result in results}))
     commands = "".join(code_block(command) for result in results for command in result.commands)
-    return (f"{caveat(*results)}\n<details><summary>The commands, run on {dates} on {machine}"
-            f"</summary>\n\n{commands}\n</details>\n\n")
+    return (f"{caveat(*results)}\n<details><summary>The commands, run on {dates} on "
+            f"{systems(*results)}</summary>\n\n{commands}\n</details>\n\n")
