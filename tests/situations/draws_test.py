@@ -1,15 +1,18 @@
 """Tests how compare.py draws and judges, without a cluster."""
 
 import json
+import threading
 import time
 import unittest
+from contextlib import ExitStack
 from unittest import mock
 
-from draws import plan, report
+from draws import events, plan, report, series, trial
 from draws.plan import Draw, draw_of
 from draws.verdict import Pair, Record, Run
 from draws.writers import Writers
 from measuring.contests import RAFTS
+from waiting import Late
 
 HASHICORP = RAFTS["hashicorp"]
 STOCK = Run(per_s=100, p50_ms=10, p99_ms=20, elections=1, event_s=1)
@@ -80,6 +83,19 @@ class VerdictTest(unittest.TestCase):
         for pair in (Pair(FAILED, STOCK), Pair(FAILED._replace(has_crashed=True), FAILED)):
             self.assertFalse(Record(Draw(1), [pair] + 6 * [TIE]).passes())
 
+    def test_failures_of_both_transports_lose_the_draw_only_if_hawser_has_far_more(self):
+        for count, passes in ((1, True), (2, True), (3, False)):
+            pairs = count * [Pair(FAILED, STOCK)] + [Pair(STOCK, FAILED)] + 3 * [TIE]
+            self.assertEqual(passes, Record(Draw(1), pairs).passes(), count)
+
+    def test_failure_of_both_in_one_pair_does_not_excuse_a_failure_of_hawser_alone(self):
+        pairs = [Pair(FAILED, STOCK), Pair(FAILED, FAILED)] + 5 * [TIE]
+        self.assertFalse(Record(Draw(1), pairs).passes())
+
+    def test_failures_of_the_stock_transport_excuse_neither_a_crash_nor_slow_runs(self):
+        for pair in (Pair(FAILED._replace(has_crashed=True), STOCK), SLOW):
+            self.assertFalse(Record(Draw(1), [pair] + 6 * [Pair(STOCK, FAILED)]).passes())
+
     def test_draw_in_which_hawser_always_fails_does_not_pass(self):
         for own in (STOCK, FAILED):
             self.assertTrue(Record(Draw(1), [Pair(FAILED, own)]).needs_repetition())
@@ -96,6 +112,44 @@ class VerdictTest(unittest.TestCase):
             "5 draws: 3 compared, 2 lost at least once, 1 lost in most runs or by a failure"])
         stored = json.loads(json.dumps(report.as_json(records[2])))
         self.assertEqual((False, ["elections"]), (stored["passes"], stored["pairs"][0]["losses"]))
+
+
+class JoinTest(unittest.TestCase):
+
+    def join(self, start_s, snapshot_s):
+        """Returns the measured duration of a join, on a simulated clock."""
+        now = [0.0]
+
+        def sleep(seconds):
+            now[0] += seconds
+
+        cluster = mock.Mock(members=[])
+        cluster.leader().status().applied = 1
+        new = cluster.new_member()
+        new.start.side_effect = lambda *_: sleep(start_s)
+        new.status = lambda: mock.Mock(applied=int(now[0] >= start_s + snapshot_s))
+        with (mock.patch("time.monotonic", lambda: now[0]), mock.patch("time.sleep", sleep),
+              mock.patch("waiting.PATIENCE_S", series.PATIENCE_S)):
+            return events.prepare(Draw(1, event="member"), cluster)()
+
+    def test_slow_start_of_the_process_is_not_part_of_the_join(self):
+        self.assertAlmostEqual(1, self.join(start_s=5, snapshot_s=1), delta=0.05)
+
+    def test_join_that_takes_longer_than_other_steps_is_measured(self):
+        self.assertAlmostEqual(73, self.join(start_s=0, snapshot_s=73), delta=0.05)
+
+    def test_member_that_never_catches_up_fails_the_run(self):
+        self.assertRaises(Late, self.join, start_s=0, snapshot_s=float("inf"))
+
+    def test_competing_flows_end_with_the_load_while_a_member_still_joins(self):
+        flows, ended = ExitStack(), threading.Event()
+        flows.callback(ended.set)
+        cluster = mock.Mock(members=[mock.Mock(**{"status.return_value.term": 1})])
+        writers = mock.MagicMock(**{"latencies_us.return_value": [1000]})
+        with mock.patch.object(trial, "_keep_writing"):
+            run = trial._measure(Draw(1, event="member", seconds=0.01), cluster, writers,
+                                 lambda: 7 if ended.wait(30) else 0, flows)
+        self.assertEqual(7, run.event_s)
 
 
 class WritersTest(unittest.TestCase):

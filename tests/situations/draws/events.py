@@ -14,7 +14,12 @@ from measuring import measurements
 from waiting import expect, until
 
 JOIN_POLL_S = 0.03
+# A snapshot can be far larger than snapshot_mib: etcd sends its whole database, with the load.
+JOIN_PATIENCE_S = 90
 LATE_RUNS_S = 0.005
+
+# Returns at the end of its event. A join returns its duration in seconds.
+Event = Callable[[], float | None]
 
 
 @contextmanager
@@ -40,15 +45,17 @@ def _outage(member: Member, milliseconds: int) -> None:
         time.sleep(milliseconds / 1000)
 
 
-def _join(cluster: Cluster, new: Member) -> None:
-    """Adds a voter, and waits until it has the entries that were there before."""
+def _join(cluster: Cluster, new: Member) -> float:
+    """Adds a voter. Returns the seconds from that request until it has the earlier entries."""
     applied = cluster.leader().status().applied
     new.start("join", [*cluster.members, new])
     until(f"the start of {new}", new.status)
+    asked = time.monotonic()
     cluster.ask_leader("add", new.number, new.address)
     cluster.members.append(new)
     until(f"the entries at {new}", lambda: expect(new.status().applied >= applied, "it is behind"),
-          pause_s_max=JOIN_POLL_S)
+          patience_s=JOIN_PATIENCE_S, pause_s_max=JOIN_POLL_S)
+    return time.monotonic() - asked
 
 
 def _renew_certificates(cluster: Cluster) -> None:
@@ -56,8 +63,8 @@ def _renew_certificates(cluster: Cluster) -> None:
         member.renew_certificate()
 
 
-def prepare(draw: Draw, cluster: Cluster) -> Callable[[], None]:
-    """Returns a function that causes the event, and returns at its end."""
+def prepare(draw: Draw, cluster: Cluster) -> Event:
+    """Returns a function that causes the event."""
     if draw.event == "snapshot":
         measurements.take_snapshot(cluster, cluster.leader(), draw.snapshot_mib)
     if draw.event in JOINS:

@@ -18,7 +18,7 @@ from driver.member import Program, Unsupported
 from measuring.contests import Raft
 from waiting import Broken, Crashed, NotYet
 
-PATIENCE_S = 25  # For each step of a run, such as the first election, or the end of an event.
+PATIENCE_S = 25  # For each step of a run, such as the first election. A join has more time.
 REPEATS = 6
 
 

@@ -9,7 +9,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import replace
 from multiprocessing.synchronize import Lock
 from pathlib import Path
-from typing import Callable, Iterator
+from typing import Iterator
 
 from checks import operator_view
 from draws import events
@@ -79,25 +79,25 @@ def _keep_writing(cluster: Cluster, writers: Writers, end: float) -> None:
             writers.follow(cluster.current_leader())
 
 
-def _measure(draw: Draw, cluster: Cluster, writers: Writers, event: Callable[[], None]) -> Run:
-    def timed_event() -> float:
+def _measure(draw: Draw, cluster: Cluster, writers: Writers, event: events.Event,
+             flows: ExitStack) -> Run:
+    """Runs the load and the event. Closes `flows` at the end of the load."""
+    def delayed_event() -> float | None:
         time.sleep(EVENT_SHARE * draw.seconds)
-        started = time.monotonic()
-        event()
-        return time.monotonic() - started
+        return event()
 
     term = _term(cluster)
     warm_up_s = min(WARM_UP_S + WARM_UP_TURNS * draw.turn_s(), WARM_UP_S_MAX)
     # The load ends before the event must, because a new member cannot catch up on a full path.
-    with ThreadPoolExecutor(1) as pool, writers.running():
+    with ThreadPoolExecutor(1) as pool, flows, writers.running():
         _keep_writing(cluster, writers, time.monotonic() + warm_up_s)
         begin, before = time.monotonic(), _cpu_ticks()
-        happening = pool.submit(timed_event)
+        happening = pool.submit(delayed_event)
         end = begin + draw.seconds
         _keep_writing(cluster, writers, end + REPORT_S)
         idle, total = (now - then for now, then in zip(_cpu_ticks(), before))
     cluster.leader()  # An election that is under way counts.
-    event_s = happening.result()
+    event_s = happening.result() or 0
     if draw.event not in JOINS:
         event_s = 0 if draw.event == "none" else writers.longest_pause_s(begin, end)
     latencies_us = writers.latencies_us(begin, end)
@@ -125,9 +125,10 @@ def run(raft: Raft, draw: Draw, program: Program, directory: Path,
         leader = cluster.leader()
         if draw.late_ms:
             stack.enter_context(events.late(leader, draw.late_ms))
+        flows = stack.enter_context(ExitStack())
         if draw.flows:
-            stack.enter_context(competing_flow.leaving(faults.namespace(leader), draw.flows))
-        result = _measure(draw, cluster, Writers(draw, leader), event)
+            flows.enter_context(competing_flow.leaving(faults.namespace(leader), draw.flows))
+        result = _measure(draw, cluster, Writers(draw, leader), event, flows)
         if cluster.is_observable():  # Some adapters can fall back to the stock transport.
             expect(operator_view.appends_in_short_form(leader)[1], "no append has used Hawser")
     return result

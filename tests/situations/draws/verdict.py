@@ -8,6 +8,8 @@ from typing import NamedTuple
 from draws.plan import Draw
 
 RATE_SHARE_MIN = 0.8
+# Where both transports sometimes fail alone, chance decides which of them does so more often.
+FAILURES_FACTOR = 2
 # By the reason of a loss: a figure of Run, and the factor and the allowance that give its limit.
 LIMITS = {"median": ("p50_ms", 1.3, 1), "p99": ("p99_ms", 1.5, 5), "event": ("event_s", 1.2, 0.03),
           "failed writes": ("failed_writes", 1.3, 0), "elections": ("elections", 1, 0)}
@@ -62,10 +64,21 @@ class Record:
     def lost_runs(self) -> int:
         return sum(bool(pair.losses()) for pair in self.pairs)
 
+    def is_lost_by_failures(self) -> bool:
+        """True if Hawser has crashed, or has failed alone much more often than the stock transport.
+
+        One failure suffices if the stock transport has never failed alone.
+        """
+        own_alone = sum(bool(own.failure and not hawser.failure) for hawser, own in self.pairs)
+        return (any(pair.hawser.has_crashed for pair in self.pairs)
+                or self.losses()["failure"] > FAILURES_FACTOR * own_alone)
+
     def passes(self) -> bool:
-        """True if Hawser has completed a run, never failed alone, and lost at most half of them."""
-        return (any(not pair.hawser.failure for pair in self.pairs) and not self.losses()["failure"]
-                and 2 * self.lost_runs() <= sum(map(Pair.has_figures, self.pairs)))
+        """True unless Hawser has no completed run, or has lost by failures or in most pairs."""
+        compared = list(filter(Pair.has_figures, self.pairs))
+        return (any(not pair.hawser.failure for pair in self.pairs)
+                and not self.is_lost_by_failures()
+                and 2 * sum(bool(pair.losses()) for pair in compared) <= len(compared))
 
     def typical_pair(self) -> Pair:
         """Returns the median pair, or the worse of two."""
