@@ -34,6 +34,13 @@ def page_with(page: str, name: str, pattern: str, new: str) -> str:
     return page_after_change(page, path, read(path), stored_results.sealed(name, text))
 
 
+def readme_with(raft: str, clients: str, link: str, ratio: str) -> str:
+    """Returns the README that results from another ratio, with its lines joined."""
+    return " ".join(page_with(
+        "README.md", f"rates_{raft}", rf"(\| 2 members, {clients} \| {link} \|[^|]*\|)[^|]*",
+        rf"\1 {ratio} ").split())
+
+
 class ReferencesTest(unittest.TestCase):
 
     def test_pages_are_current(self) -> None:
@@ -100,11 +107,11 @@ class ReferencesTest(unittest.TestCase):
             "| contest | transport | per s | ratio (range) | p50 µs | p99 µs | CPU µs |\n|---|\n"
             "| 16 clients | stock | 24690 |  | 1 | 2 | 3 |\n"
             "| 16 clients | gRPC | 12345 | 0.50 (0.40 to 0.60) | 4 | 5 | 6 |\n")
-        self.assertIn("| NuRaft: 16 clients | 24,700 |  |  | 0.50 (0.40 to 0.60) |  |", page)
+        self.assertIn("| NuRaft: 16 clients | 0.40 to 0.60 |  | 24,700 |  |  |", page)
         self.assertIn("| NuRaft: 16 clients | 1 / 2 / 3 |  | 4 / 5 / 6 |  |", page)
         readme = page_with("README.md", "waits_hashicorp", r"(kill \| 3 \| surviving \|)[^|]*",
-                           r"\1 1234 (9999) ")
-        self.assertIn("`fast_election=direct` | 1,234 ms (at most 9,999) |", readme)
+                           r"\1 1.2 (9999) ")
+        self.assertIn("writes pause for 1 ms", readme)
 
     def test_synced_logs_are_compared_with_the_tuned_transport(self) -> None:
         page = page_with(
@@ -115,7 +122,7 @@ class ReferencesTest(unittest.TestCase):
             "| 8 clients | RDMA | 2.5 (2.40 to 2.60) |\n")
         self.assertIn("| NuRaft: 8 clients | 0.80 to 0.90 | 1.20 to 1.30 |", page)
 
-    def test_readme_compares_with_the_faster_stock_transport(self) -> None:
+    def test_rates_are_compared_with_the_faster_stock_transport(self) -> None:
         for tuned, ours, expected in (
                 ("1.2 (1.10 to 1.25)", "2.1 (2.00 to 2.20)", "1.60 to 2.00"),
                 ("0.5 (0.40 to 0.60)", "2.1 (2.00 to 2.20)", "2.00 to 2.20"),
@@ -127,18 +134,47 @@ class ReferencesTest(unittest.TestCase):
                            for clients in ("1 client", "64 clients") for name, ratio
                            in (("stock, tuned", tuned), ("gRPC", ""), ("RDMA", ours)))
             with self.subTest(expected):
-                self.assertIn(f"| NuRaft | {expected} |", page_with(
-                    "README.md", "rates_nuraft", r"(?s)\| contest .*",
+                self.assertIn(f"| NuRaft: 1 client | not resolved | {expected} |", page_with(
+                    "bench/RESULTS.md", "rates_nuraft", r"(?s)\| contest .*",
                     f"| contest | transport | ratio (range) |\n|---|\n{rows}"))
 
+    def test_readme_names_a_raft_that_changes_its_side(self) -> None:
+        self.assertRegex(readme_with("etcd", "1 client", "RDMA", "9.5 (9.00 to 9.90)"),
+                         r"etcd(, \S+| and \S+)* commits? [\d.]+ to 9\.9 times")
+        self.assertRegex(readme_with("etcd", "1 client", "RDMA", "0.2 (0.11 to 0.30)"),
+                         r"etcd(, \S+| and \S+)* commits? 0\.11 to 0\.")
+
+    def test_range_of_c_raft_encloses_the_stored_one(self) -> None:
+        self.assertIn("C-Raft commits about 3 to 9 times",
+                      readme_with("libraft", "1 client", "RDMA", "8.0 (7.00 to 9.00)"))
+
+    def test_ratio_that_contradicts_the_readme_is_an_error(self) -> None:
+        for clients, link, ratio in (("1 client", "RDMA", "1.2 (1.10 to 1.30)"),
+                                     ("1 client", "gRPC", "8.0 (7.00 to 9.00)"),
+                                     ("64 clients", "gRPC", "1.2 (1.10 to 1.30)")):
+            with self.subTest((clients, link)), self.assertRaisesRegex(ValueError, "contradict"):
+                readme_with("libraft", clients, link, ratio)
+        with self.assertRaisesRegex(ValueError, "contradict"):
+            page_with("README.md", "waits_hashicorp", r"(kill \| 3 \| surviving \|)[^|]*",
+                      r"\1 1234 (9999) ")
+
     def test_readme_follows_the_verdicts_of_the_first_table(self) -> None:
-        for cells, expected in (("3.0x worse | 2.0-4.0", "2.00 to 4.00 times"),
-                                ("3.0x better | 2.0-4.0", "0.25 to 0.50 times"),
-                                ("not resolved | ", "within the noise of")):
-            with self.subTest(cells):
-                self.assertIn(f"CPU time per entry is {expected} that", page_with(
-                    "README.md", "first_table", r"(CPU us per entry, 1 in flight).*",
-                    rf"\1 | 1 | 1 | plain TCP | {cells} |"))
+        def readme(cells: str) -> str:
+            return page_with("README.md", "first_table", r"(CPU us per entry, 256 in flight).*",
+                             rf"\1 | 1 | 1 | plain TCP | {cells} |")
+
+        self.assertRegex(readme("8.0x worse | 7.0-9.0"), r"to 9\.00? times that of plain TCP")
+        for cells in ("3.0x better | 2.0-4.0", "not resolved | "):
+            with self.subTest(cells), self.assertRaisesRegex(ValueError, "contradict"):
+                readme(cells)
+
+    def test_pages_name_the_kernel_and_the_polling_option(self) -> None:
+        polling = re.findall(r'"rdma_spin_us_max": "(\d+)"',
+                             read("tests/situations/measuring/turns.py"))[0]
+        for path in ("README.md", "bench/RESULTS.md"):
+            page = page_with(path, "card", "\nmachine: ", "\nkernel: Linux 1.2.3\nmachine: ")
+            self.assertIn("Linux 1.2.3", page)
+            self.assertIn(f"`rdma_spin_us_max={polling}`", page)
 
     def test_failed_runs_and_caveats_are_shown(self) -> None:
         page = page_with("bench/RESULTS.md", "rates_nuraft", r"(?s)\n\| contest .*",

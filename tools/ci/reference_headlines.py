@@ -1,71 +1,145 @@
-"""Makes the README's four figures from stored results."""
+"""Makes the README's sentences about performance from stored results.
 
-import re
+A sentence either sorts its subjects by their results, or raises ValueError if a new result
+contradicts its words.
+"""
+
+from typing import Sequence
 
 from reference_features import added_bytes
-from reference_rafts import RAFTS, gain, needless_elections, wait
-from stored_results import FIRST, Read, caveat, first_cell, load, table, whole
+from reference_rafts import RAFTS, Gain, gain, wait
+from stored_results import FIRST, Read, caveat, find, first_cell, load, rounded, systems, whole
 
-# The workload and the transport of each column.
-_RATES = {"emulated RDMA, 1 client": ("2 members, 1 client", "RDMA"),
-          "emulated RDMA, 64 clients": ("2 members, 64 clients", "RDMA"),
-          "gRPC, 1 client": ("2 members, 1 client", "gRPC")}
-
-
-def rdma(read: Read) -> str:
-    results = {title: load(read, f"rates_{name}") for name, title in reversed(RAFTS.items())}
-    return table(("commit rate, Hawser / stock", *_RATES), (
-        [title, *(gain(result.tables[0], *column) for column in _RATES.values())]
-        for title, result in results.items())) + caveat(*results.values())
+# C-Raft's lowest and highest gain from RDMA with one client, in three runs on one processor model.
+_C_RAFT_SEEN = (3.2, 5.2)
+# A gain does not come from RDMA if gRPC reaches this share of RDMA's rate.
+_SHARE_WITHOUT_RDMA = 0.75
 
 
-def _factor(read: Read, name: str, baseline: str) -> str:
-    """Returns the range of Hawser's figure divided by the baseline's, in the first table."""
+def _require(is_true: bool, claim: str) -> None:
+    if not is_true:
+        raise ValueError(f"the stored results contradict the README's claim that {claim}; "
+                         "correct tools/ci/reference_headlines.py and bench/RESULTS.md")
+
+
+def _span(*gains: Gain) -> str:
+    """Returns the range that encloses all gains, with two decimals only if it is close to 1."""
+    low, high = min(each.low for each in gains), max(each.high for each in gains)
+    digits = 1 if low >= 1.2 else 2
+    return f"{low:.{digits}f} to {high:.{digits}f}"
+
+
+def _gains(read: Read, clients: str, link: str) -> dict[str, Gain]:
+    """Returns the gain of each Raft with two members, by its title."""
+    gains = {}
+    for name, title in reversed(RAFTS.items()):
+        found = gain(load(read, f"rates_{name}").tables[0], f"2 members, {clients}", link)
+        if not found:
+            raise ValueError(f"rates_{name} has no ratio for {clients} over {link}; "
+                             f"run bench/rerun.py rates_{name}")
+        gains[title] = found
+    return gains
+
+
+def _subject(names: Sequence[str], verb: str) -> str:
+    if len(names) == 1:
+        return f"{names[0]} {verb}s"
+    return f"{', '.join(names[:-1])} and {names[-1]} {verb}"
+
+
+def _verdicts(gains: dict[str, Gain]) -> str:
+    """Returns clauses that name the Rafts that gain, those that lose, and the others."""
+    winners = [name for name, each in gains.items() if each.is_resolved and each.low > 1]
+    losers = [name for name, each in gains.items() if each.is_resolved and each.high < 1]
+    ties = [name for name, each in gains.items() if not each.is_resolved]
+    clauses = [f"{_subject(names, 'commit')} {_span(*map(gains.__getitem__, names))} times as fast"
+               for names in (winners, losers) if names]
+    if ties:
+        subject = "the others show" if clauses and len(ties) > 1 else _subject(ties, "show")
+        clauses.append(f"{subject} no measurable difference")
+    return ", and ".join(clauses)
+
+
+def machine(read: Read) -> str:
+    results = [load(read, name) for name in (FIRST, "card", "codec", "waits_hashicorp",
+                                             *(f"rates_{raft}" for raft in RAFTS))]
+    return (f"These results come from {systems(*results)}. Another machine can differ by half.\n"
+            + caveat(*results))
+
+
+def one_client(read: Read) -> str:
+    over_rdma, over_grpc = (_gains(read, "1 client", link) for link in ("RDMA", "gRPC"))
+    c_raft = over_rdma.pop("C-Raft")
+    lowest, highest = _C_RAFT_SEEN
+    _require(c_raft.is_resolved and c_raft.low >= 1.5 and c_raft.high >= lowest * 0.75,
+             f"C-Raft gains about {lowest} to {highest} times from RDMA with one client")
+    _require(over_grpc["C-Raft"].high < _SHARE_WITHOUT_RDMA * c_raft.low,
+             "C-Raft's gain with one client comes from RDMA")
+    commit_us = rounded(find(load(read, "card").tables[0], "both nodes poll")["p50 us"])
+    return (
+        "**RDMA helps a single client.** On the emulated card with `rdma_spin_us_max=500`, which "
+        "is not the default,\n"
+        f"C-Raft commits about {min(lowest, c_raft.low):.0f} to {max(highest, c_raft.high):.0f} "
+        f"times as fast, depending on the machine.\n{_verdicts(over_rdma)}.\n"
+        f"With one client over gRPC, {_verdicts(over_grpc)}.\n"
+        f"Without a Raft, a commit on the card takes {commit_us} µs with the option "
+        "`spin_us=200`.\n")
+
+
+def many_clients(read: Read) -> str:
+    over_rdma, over_grpc = (_gains(read, "64 clients", link) for link in ("RDMA", "gRPC"))
+    rdma, grpc = over_rdma.pop("C-Raft"), over_grpc.pop("C-Raft")
+    _require(grpc.is_resolved and grpc.low > 1 and grpc.high >= _SHARE_WITHOUT_RDMA * rdma.high,
+             "C-Raft gains about as much over gRPC as over RDMA with 64 clients")
+    return (
+        f"**Batching helps C-Raft with 64 clients.** It commits {_span(grpc)} times as fast over "
+        f"gRPC and {_span(rdma)} over RDMA, so that gain is not RDMA's.\n"
+        f"The other Rafts reach {_span(*over_rdma.values(), *over_grpc.values())}.\n")
+
+
+def _factor(read: Read, name: str, baseline: str, verdict: str) -> Gain:
+    """Returns the factor by which Hawser is "better" or "worse" in a row of the first table."""
     row = {(first_cell(row), row["which is"]): row
            for row in load(read, FIRST).tables[0]}[name, baseline]
-    if not row["range"]:
-        return "within the noise of"
+    _require(row["Hawser is"].endswith(verdict), f"Hawser is {verdict} than {baseline} in {name}")
     low, high = map(float, row["range"].split("-"))
-    # The table prints each factor as a number above 1, and only for CPU time is less better.
-    if row["Hawser is"].endswith("better") == name.startswith("CPU"):
-        low, high = 1 / high, 1 / low
-    return f"{low:.2f} to {high:.2f} times"
+    return Gain(low, high, True)
 
 
 def codec(read: Read) -> str:
-    etcd, varints = (_factor(read, "entries per second on 100 Mbit/s", baseline)
-                     for baseline in ("etcd's formats", "TCP with varints"))
+    ours, etcd = added_bytes(read, "hawser"), added_bytes(read, "msgapp_v2")
+    _require(ours < etcd, "the codec saves bytes")
+    rate = _factor(read, "entries per second on 100 Mbit/s", "etcd's formats", "better")
     return (
-        f"**Bytes.** The codec adds {added_bytes(read, 'hawser'):g} bytes to an append with one "
-        f"64-byte entry, where etcd's stream format adds {added_bytes(read, 'msgapp_v2'):g}.\n"
-        f"If a network of 100 Mbit/s is the bottleneck, Hawser sends such appends at {etcd} "
-        f"the rate of etcd's format,\nand at {varints} the rate of a minimal TCP protocol with "
-        "varints. Larger appends gain less.\n"
-        + caveat(load(read, FIRST), load(read, "codec")))
+        f"**The codec helps on a slow network.** It adds {ours:g} bytes to an append of 64 bytes, "
+        f"where etcd's format adds {etcd:g}.\n"
+        f"At 100 Mbit/s, Hawser sends {(rate.low + rate.high) / 2:.1f} times as many such "
+        "appends. Larger ones gain less.\n")
 
 
 def elections(read: Read) -> str:
     result = load(read, "waits_hashicorp")
-    variants = {"fast": "Hawser, `fast_election=direct`",
-                "tuned": "stock, election timeout tuned to 100 ms"}
-
-    def pause(fault: str, variant: str) -> str:
-        median, maximum = map(whole, re.findall(r"[\d.]+", wait(result, fault, variant)))
-        return f"{median} ms (at most {maximum})"
-
-    return table(
-        ("hashicorp/raft", "pause if the leader is killed", "pause if it freezes",
-         "outages of 300 ms that caused a needless election"),
-        ([words, pause("kill", variant), pause("freeze", variant),
-          needless_elections(result, variant)]
-         for variant, words in variants.items())) + caveat(result)
+    fast, tuned, fast_frozen, tuned_frozen = (
+        float(wait(result, fault, variant).split()[0])
+        for fault in ("kill", "freeze") for variant in ("fast", "tuned"))
+    _require(fast < tuned, "fast elections shorten the pause after a crash")
+    return (
+        "**Fast elections help after a crash.** With the option `fast_election=direct`, "
+        f"hashicorp/raft's writes pause for {whole(fast)} ms in the median,\n"
+        f"against {whole(tuned)} ms over the stock transport with tuned timers. If the leader "
+        f"freezes instead, they pause for {whole(fast_frozen)} ms, against "
+        f"{whole(tuned_frozen)} ms.\n")
 
 
 def cost(read: Read) -> str:
-    one, many = (_factor(read, f"CPU us per entry, {depth} in flight", "plain TCP")
-                 for depth in (1, 256))
-    return (
-        f"**Cost.** Over gRPC on a fast network, Hawser's CPU time per entry is {one} that of "
-        f"plain TCP if one entry is in flight.\n"
-        f"With 256 in flight, it is {many} that of plain TCP.\n"
-        + caveat(load(read, FIRST)))
+    factors = (_factor(read, f"CPU us per entry, {depth} in flight", "plain TCP", "worse")
+               for depth in (1, 256))
+    return (f"**The cost is CPU time.** Over gRPC, a small entry needs {_span(*factors)} times "
+            "that of plain TCP.\n")
+
+
+def results(read: Read) -> str:
+    """Returns the list of results, and the machine from which they come."""
+    items = (each(read).rstrip().replace("\n", "\n  ")
+             for each in (one_client, many_clients, codec, elections, cost))
+    return "".join(f"- {item}\n" for item in items) + f"\n{machine(read)}"

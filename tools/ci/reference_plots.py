@@ -5,16 +5,18 @@ import math
 import re
 from typing import Iterator, NamedTuple, Sequence
 
-from reference_rafts import RAFTS, wait
+from reference_rafts import LINKS, RAFTS, Gain, gain, wait
 from stored_results import Read, load
 
 _WIDTH, _LEFT, _RIGHT, _TOP, _ROW = 760, 220, 725, 66, 36
 # Stock transports are gray in each plot, and Hawser has the colors.
 _BLACK, _GRAY, _ORANGE, _BLUE = "#24292f", "#8c959f", "#d55e00", "#0072b2"
+# A logarithmic axis has no 0.
+_SMALLEST = 0.01
 
 
 class Mark(NamedTuple):
-    """A line from `low` to `high`, with a dot at the median if there is one."""
+    """A line from `low` to `high`, with a dot at `median` if there is one."""
     low: float
     high: float
     median: float | None
@@ -72,35 +74,30 @@ def _plot(title: str, series: Sequence[str], colors: Sequence[str], rows: Rows) 
         for i, mark in enumerate(marks):
             if mark:
                 pixels = Mark(x(mark.low), x(mark.high), mark.median and x(mark.median))
-                parts += _shapes(pixels, y + 9 * (i + 1), colors[i])
+                parts += _shapes(pixels, y + _ROW // (len(marks) + 1) * (i + 1), colors[i])
     return "\n".join([*parts, "</svg>\n"])
 
 
 def _numbers(cell: str) -> list[float]:
-    """Returns the numbers in a cell. A logarithmic axis has no 0, so the smallest is 0.01."""
-    return [max(0.01, float(number)) for number in re.findall(r"\d[\d.]*", cell)]
+    """Returns the numbers in a cell, each at least _SMALLEST."""
+    return [max(_SMALLEST, float(number)) for number in re.findall(r"\d[\d.]*", cell)]
 
 
-def _ratio(cell: str) -> Mark | None:
-    """Reads "2.1 (2.0 to 2.2)" or "not resolved (0.9 to 1.1)"."""
-    if " to " not in cell:
+def _ratio(found: Gain | None) -> Mark | None:
+    """Returns the mark of a range, with a dot in its middle if the difference is resolved."""
+    if not found:
         return None
-    *median, low, high = _numbers(cell)
-    return Mark(low, high, median[0] if median else None)
+    low, high = max(_SMALLEST, found.low), max(_SMALLEST, found.high)
+    return Mark(low, high, math.sqrt(low * high) if found.is_resolved else None)
 
 
 def rates(read: Read) -> str:
-    series = {"stock, tuned": "stock transport, tuned", "gRPC": "Hawser over gRPC",
-              "RDMA": "Hawser over emulated RDMA"}
-    rows: Rows = {}
-    for clients in ("1 client", "64 clients"):
-        for name, title in RAFTS.items():
-            cells = {row["transport"]: row.get("ratio (range)", "")
-                     for row in load(read, f"rates_{name}").tables[0]
-                     if row["contest"] == f"2 members, {clients}"}
-            rows[f"{clients}: {title}"] = [_ratio(cells.get(each, "")) for each in series]
-    return _plot("Commit rate divided by that of the untuned stock transport (more is better)",
-                 list(series.values()), (_GRAY, _ORANGE, _BLUE), rows)
+    rows = {f"{clients}: {title}": [
+        _ratio(gain(load(read, f"rates_{name}").tables[0], f"2 members, {clients}", link))
+        for link in LINKS]
+        for clients in ("1 client", "64 clients") for name, title in RAFTS.items()}
+    return _plot("Commit rate divided by that of the tuned stock transport (more is better)",
+                 ("Hawser over gRPC", "Hawser over emulated RDMA"), (_ORANGE, _BLUE), rows)
 
 
 def _wait(cell: str) -> Mark | None:

@@ -2,7 +2,7 @@
 
 import re
 from collections import Counter
-from typing import Callable, Iterable, Sequence
+from typing import Callable, Iterable, NamedTuple, Sequence
 
 from stored_results import Read, Row, Stored, find, first_cell, footer, load, rounded, table
 
@@ -11,7 +11,15 @@ RAFTS = {"hashicorp": "hashicorp/raft", "etcd": "etcd", "openraft": "openraft",
          "nuraft": "NuRaft", "libraft": "C-Raft"}
 _VARIANTS = {"own": "stock transport, default timers", "tuned": "stock transport, tuned timers",
              "fast": "Hawser, `fast_election=direct`"}
-_TRANSPORTS = ("stock", "stock again", "stock, tuned", "gRPC", "RDMA")
+LINKS = ("gRPC", "RDMA")
+_TRANSPORTS = ("stock", "stock again", "stock, tuned", *LINKS)
+
+
+class Gain(NamedTuple):
+    """The range of a rate over Hawser divided by a baseline."""
+    low: float
+    high: float
+    is_resolved: bool
 
 
 def _load_all(read: Read, kind: str, names: Iterable[str] = RAFTS) -> dict[str, Stored]:
@@ -35,6 +43,36 @@ def _contests(results: dict[str, Stored], titles: Sequence[str],
             + footer(*results.values()))
 
 
+def gain(rows: Iterable[Row], workload: str, link: str) -> Gain | None:
+    """Compares a link with the faster stock transport, tuned or not. None if a range is missing.
+
+    The stored ratios all refer to the untuned transport. Each end of the range is divided by the
+    opposite end of the tuned transport's range, so the result has the uncertainty of both.
+    """
+    cells = {row["transport"]: row.get("ratio (range)", "")
+             for row in rows if row["contest"] == workload}
+    ours, tuned = (re.search(r"([\d.]+) to ([\d.]+)", cell)
+                   for cell in (cells.get(link, ""), cells.get("stock, tuned", "1 to 1")))
+    if not ours or not tuned:
+        return None
+    low = round(float(ours[1]) / max(1, float(tuned[2])), 2)
+    high = round(float(ours[2]) / max(1, float(tuned[1])), 2)
+    # A rate within the noise of the untuned transport can still lose to the tuned one.
+    is_noise = "not resolved" in cells[link] and not high < min(1, float(ours[2]))
+    return Gain(low, high, not is_noise and not low <= 1 <= high)
+
+
+def _gain_cell(rows: dict[str, Row], link: str) -> str:
+    """Returns the cell of a link, from the rows of one workload by their transports."""
+    if not rows[link]:
+        return ""
+    found = gain(filter(None, rows.values()), rows[link]["contest"], link)
+    if not found:
+        return "not resolved"
+    span = f"{found.low:.2f} to {found.high:.2f}"
+    return span if found.is_resolved else f"not resolved ({span})"
+
+
 def _rates(results: list[tuple[str, Stored]], of_pairs: bool) -> str:
     """Returns the ratios and the costs of the workloads with two members, or of all others."""
     workloads: dict[str, dict[str, Row]] = {}
@@ -47,9 +85,11 @@ def _rates(results: list[tuple[str, Stored]], of_pairs: bool) -> str:
             workloads.setdefault(name, {each: {} for each in _TRANSPORTS})[row["transport"]] = row
             if row.get("failed runs"):
                 failed += f"\n{name} had {row['failed runs']} failed runs ({row['transport']}).\n"
-    ratios = table(("workload", "stock, per second", *_TRANSPORTS[1:]), (
-        [name, *_figures(rows["stock"], "per s"),
-         *(rows[each].get("ratio (range)", "") for each in _TRANSPORTS[1:])]
+    titles = ("workload", *(f"{link} / tuned" for link in LINKS), "untuned, per second",
+              "tuned / untuned", "control / untuned")
+    ratios = table(titles, (
+        [name, *(_gain_cell(rows, link) for link in LINKS), *_figures(rows["stock"], "per s"),
+         *(rows[each].get("ratio (range)", "") for each in ("stock, tuned", "stock again"))]
         for name, rows in workloads.items()))
     shown = [each for each in _TRANSPORTS if each != "stock again"]
     costs = table(("µs for a commit: p50 / p99 / CPU time of all members", *shown), (
@@ -58,26 +98,6 @@ def _rates(results: list[tuple[str, Stored]], of_pairs: bool) -> str:
         for name, rows in workloads.items() if rows["stock"].get("CPU µs")))
     return (f"{ratios}{failed}\n<details><summary>Latencies and CPU time</summary>\n\n{costs}\n"
             f"</details>\n{footer(*(result for _, result in results))}")
-
-
-def gain(rows: list[Row], workload: str, transport: str) -> str:
-    """Returns the range of a rate divided by that of the faster stock transport, tuned or not.
-
-    The stored ratios all refer to the untuned transport. Each end of the range is divided by the
-    opposite end of the tuned transport's range, so the result has the uncertainty of both.
-    """
-    cells = {row["transport"]: row.get("ratio (range)", "")
-             for row in rows if row["contest"] == workload}
-    ours, tuned = (re.search(r"([\d.]+) to ([\d.]+)", cell)
-                   for cell in (cells[transport], cells.get("stock, tuned", "1 to 1")))
-    if not ours or not tuned:
-        return "not resolved"
-    low = round(float(ours[1]) / max(1, float(tuned[2])), 2)
-    high = round(float(ours[2]) / max(1, float(tuned[1])), 2)
-    span = f"{low:.2f} to {high:.2f}"
-    # A rate within the noise of the untuned transport can still lose to the tuned one.
-    is_noise = "not resolved" in cells[transport] and not high < min(1, float(ours[2]))
-    return f"not resolved ({span})" if is_noise or low <= 1 <= high else span
 
 
 def rates(read: Read) -> str:
@@ -91,14 +111,7 @@ def libraft(read: Read) -> str:
 
 
 def syncs(read: Read) -> str:
-    results = _load_all(read, "syncs", ("libraft", "nuraft"))
-    links = ("gRPC", "RDMA")
-    gains = table(("commit rate, Hawser / the faster stock transport", *links), (
-        [f"{raft}: {workload}", *(gain(result.tables[0], workload, link) for link in links)]
-        for raft, result in results.items()
-        for workload in dict.fromkeys(row["contest"] for row in result.tables[0])))
-    return (f"{gains}\nThe next table divides the same rates by that of the untuned transport.\n\n"
-            + _rates(list(results.items()), of_pairs=False))
+    return _rates(list(_load_all(read, "syncs", ("libraft", "nuraft")).items()), of_pairs=False)
 
 
 def over_card(read: Read) -> str:
@@ -132,7 +145,7 @@ def wait(result: Stored, fault: str, variant: str) -> str:
     return row.get(f"{variant}: ms, median (maximum)", "")
 
 
-def needless_elections(result: Stored, variant: str) -> str:
+def _needless_elections(result: Stored, variant: str) -> str:
     return result.tables[1][0][f"{variant}: elections"].replace("/", " of ")
 
 
@@ -142,7 +155,7 @@ def waits(read: Read) -> str:
         ("Raft and transport", "wait after `kill -9`, ms", "after a freeze, ms",
          "brief outages that caused an election"),
         ([f"{raft}: {words}", wait(result, "kill", variant), wait(result, "freeze", variant),
-          needless_elections(result, variant)]
+          _needless_elections(result, variant)]
          for raft, result in results.items() for variant, words in _VARIANTS.items()
          if wait(result, "kill", variant))) + footer(*results.values())
 
