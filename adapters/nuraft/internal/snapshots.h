@@ -31,8 +31,7 @@ class NuRaftSnapshots {
                               const ::nuraft::ptr<::nuraft::req_msg>& request,
                               const ::nuraft::rpc_handler& when_done) {
     if (request->get_type() != ::nuraft::install_snapshot_request) return when_done;
-    const Object object(request->get_term(), request->get_last_log_idx(),
-                        PositionOf(*request).offset);
+    const Object object(request->get_term(), request->get_last_log_idx(), OffsetOf(*request));
     const std::lock_guard<std::mutex> lock(mu_);
     std::shared_ptr<const Object>& latest = latest_[{node, group}];
     if (latest == nullptr || *latest != object) latest = std::make_shared<const Object>(object);
@@ -47,29 +46,20 @@ class NuRaftSnapshots {
     };
   }
 
-  // Returns true if `request` contains the last object of its snapshot.
-  static bool IsLast(::nuraft::req_msg& request) { return PositionOf(request).is_last; }
-
  private:
   // The term of the leader, the last index of the snapshot, and the offset in it.
   using Object = std::tuple<uint64_t, uint64_t, uint64_t>;
 
-  struct Position {
-    uint64_t offset = 0;
-    bool is_last = false;
-  };
-
-  // Returns the default if `request` is malformed. snapshot_sync_req::deserialize would copy the
-  // data.
-  static Position PositionOf(::nuraft::req_msg& request) {
-    if (request.log_entries().empty()) return {};
+  // Returns the offset of the object in `request`, or 0 if `request` is malformed.
+  // snapshot_sync_req::deserialize would copy the data.
+  static uint64_t OffsetOf(::nuraft::req_msg& request) {
+    if (request.log_entries().empty()) return 0;
     try {
       ::nuraft::buffer_serializer in(request.log_entries().front()->get_buf());
       ::nuraft::snapshot::deserialize(in);
-      const uint64_t offset = in.get_u64();
-      return {offset, in.get_u8() != 0};
+      return in.get_u64();
     } catch (const std::exception&) {
-      return {};
+      return 0;
     }
   }
 
