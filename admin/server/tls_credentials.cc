@@ -2,13 +2,9 @@
 
 #include <grpc/grpc.h>
 #include <grpc/grpc_security.h>
-#include <grpcpp/security/tls_certificate_provider.h>
-#include <grpcpp/security/tls_certificate_verifier.h>
-#include <grpcpp/security/tls_credentials_options.h>
 
 #include <string>
 #include <type_traits>
-#include <vector>
 
 #include "base/check.h"
 
@@ -80,21 +76,6 @@ class ReloadingServerCredentials : public OwningCredentials<grpc::ServerCredenti
 
 std::shared_ptr<grpc::ServerCredentials> MakeServerCredentials(const CertificateFiles* files) {
   return std::make_shared<ReloadingServerCredentials>(files);
-}
-
-std::shared_ptr<grpc::ChannelCredentials> MakeChannelCredentials(const CertificateBundle& bundle) {
-  namespace tls = grpc::experimental;
-  const std::vector<tls::IdentityKeyCertPair> pairs = {{bundle.set.key, bundle.set.certificate}};
-  tls::TlsChannelCredentialsOptions options;
-  options.set_certificate_provider(
-      std::make_shared<tls::StaticDataCertificateProvider>(bundle.set.ca, pairs));
-  options.watch_root_certs();
-  options.watch_identity_key_cert_pairs();
-  options.set_verify_server_certs(true);
-  // Disables the checks of the server's host name.
-  options.set_certificate_verifier(std::make_shared<tls::NoOpCertificateVerifier>());
-  options.set_check_call_host(false);
-  return tls::TlsCredentials(options);
 }
 
 }  // namespace hawser

@@ -3,7 +3,6 @@
 
 // Creates gRPC credentials from certificate files.
 
-#include <grpcpp/security/credentials.h>
 #include <grpcpp/security/server_credentials.h>
 
 #include <memory>
@@ -16,10 +15,6 @@ namespace hawser {
 // and clients need a certificate that is valid under their CA. `files` and the credentials must
 // outlive the server.
 std::shared_ptr<grpc::ServerCredentials> MakeServerCredentials(const CertificateFiles* files);
-
-// Returns credentials for one connection of a client. The server's certificate must be valid under
-// the CA. Its host name is not checked.
-std::shared_ptr<grpc::ChannelCredentials> MakeChannelCredentials(const CertificateBundle& bundle);
 
 }  // namespace hawser
 

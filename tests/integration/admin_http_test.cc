@@ -17,7 +17,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
-#include "admin/server/tls_credentials.h"
 #include "base/log.h"
 #include "tests/integration/admin_pair.h"
 #include "tests/integration/descriptor_shortage.h"
@@ -332,9 +331,8 @@ class AdminShortageTest : public AdminHttpsTest {
   }
 
   void ExpectBothPortsServe(const TestCa& ca) {
-    CertificateBundle caller;
-    caller.set = ca.IssueNode(2);
-    EXPECT_TRUE(WaitUntil([&] { return absl::StartsWith(AskWith(&caller.set), "HTTP/1.1 200 "); }));
+    const CertificateSet caller = ca.IssueNode(2);
+    EXPECT_TRUE(WaitUntil([&] { return absl::StartsWith(AskWith(&caller), "HTTP/1.1 200 "); }));
     EXPECT_TRUE(WaitUntil([&] {
       admin::Admin::Stub stub(
           grpc::CreateChannel(pair_->admin->listen_address(), MakeChannelCredentials(caller)));

@@ -1,11 +1,15 @@
 #include "tests/integration/admin_pair.h"
 
+#include <grpcpp/security/tls_certificate_provider.h>
+#include <grpcpp/security/tls_certificate_verifier.h>
+#include <grpcpp/security/tls_credentials_options.h>
 #include <gtest/gtest.h>
 #include <sys/stat.h>
 
 #include <chrono>
 #include <fstream>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
@@ -37,6 +41,21 @@ void WriteCertificates(const CertificateSet& set, const std::string& name,
   options->tls_certificate_file = files.tls_certificate_file;
   options->tls_key_file = files.tls_key_file;
   options->tls_ca_file = files.tls_ca_file;
+}
+
+std::shared_ptr<grpc::ChannelCredentials> MakeChannelCredentials(const CertificateSet& set) {
+  namespace tls = grpc::experimental;
+  const std::vector<tls::IdentityKeyCertPair> pairs = {{set.key, set.certificate}};
+  tls::TlsChannelCredentialsOptions options;
+  options.set_certificate_provider(
+      std::make_shared<tls::StaticDataCertificateProvider>(set.ca, pairs));
+  options.watch_root_certs();
+  options.watch_identity_key_cert_pairs();
+  options.set_verify_server_certs(true);
+  // Disables the checks of the server's host name.
+  options.set_certificate_verifier(std::make_shared<tls::NoOpCertificateVerifier>());
+  options.set_check_call_host(false);
+  return tls::TlsCredentials(options);
 }
 
 AdminPair::AdminPair(const admin::AdminOptions& options, const Options& base) {

@@ -25,6 +25,10 @@ std::string WriteAdminToken();
 void WriteCertificates(const CertificateSet& set, const std::string& name,
                        admin::AdminOptions* options);
 
+// Returns credentials for one connection of a client. The server's certificate must be valid under
+// the CA. Its host name is not checked.
+std::shared_ptr<grpc::ChannelCredentials> MakeChannelCredentials(const CertificateSet& set);
+
 // Runs node 1 with an admin server, and node 2. Both respond to calls of "echo" with the request.
 // On the card, both pin RDMA. Must be used on one thread.
 class AdminPair {

@@ -11,7 +11,6 @@
 #include <memory>
 #include <string>
 
-#include "admin/server/tls_credentials.h"
 #include "base/log.h"
 #include "tests/integration/admin_pair.h"
 #include "tests/support/test_certificates.h"
@@ -32,10 +31,8 @@ class AdminTlsTest : public ::testing::Test {
     pair_ = std::make_unique<AdminPair>(options_);
   }
   std::unique_ptr<admin::Admin::Stub> StubOf(const CertificateSet& set) {
-    CertificateBundle bundle;
-    bundle.set = set;
     return admin::Admin::NewStub(
-        grpc::CreateChannel(pair_->admin->listen_address(), MakeChannelCredentials(bundle)));
+        grpc::CreateChannel(pair_->admin->listen_address(), MakeChannelCredentials(set)));
   }
   CertificateSet Named(const TestCa& ca, const std::string& dns) {
     CertificateRequest request;
