@@ -1,12 +1,13 @@
 #include "admin/diagnosis/wording.h"
 
-#include <cmath>
+#include <utility>
 #include <vector>
 
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/strip.h"
+#include "base/shares_text.h"
 #include "base/units_text.h"
 #include "transport/link_reason.h"
 
@@ -88,16 +89,9 @@ std::string SlowNote(const Delay& delay) {
 }
 
 std::string WaitsNote(const Stream& stream) {
-  std::vector<Wait> waits(stream.waits().begin(), stream.waits().end());
-  absl::c_stable_sort(
-      waits, [](const Wait& a, const Wait& b) { return a.recent_share() > b.recent_share(); });
-  std::string note;
-  for (const Wait& wait : waits) {
-    if (wait.recent_share() < 0.01) break;
-    absl::StrAppend(&note, note.empty() ? "" : ", ", wait.reason(), " ",
-                    std::lround(100 * wait.recent_share()), " %");
-  }
-  return note;
+  std::vector<NamedShare> shares;
+  for (const Wait& wait : stream.waits()) shares.push_back({wait.reason(), wait.recent_share()});
+  return SharesText(std::move(shares));
 }
 
 }  // namespace hawser::admin

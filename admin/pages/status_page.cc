@@ -2,14 +2,15 @@
 
 #include <prometheus/metric_family.h>
 
+#include <utility>
 #include <vector>
 
+#include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
 #include "admin/diagnosis/health.h"
-#include "admin/diagnosis/json_text.h"
 #include "admin/diagnosis/members.h"
 #include "admin/diagnosis/wording.h"
 #include "admin/pages/charts.h"
@@ -18,6 +19,7 @@
 #include "admin/pages/links_card.h"
 #include "admin/pages/metrics.h"
 #include "admin/pages/page_files.h"
+#include "base/json_text.h"
 #include "base/units_text.h"
 
 namespace hawser::admin {
@@ -274,6 +276,12 @@ HttpResponse PeerPage(absl::string_view node, const StreamList& list, const Hist
   return page;
 }
 
+HttpResponse JsonPage(const StreamList& list) {
+  absl::StatusOr<std::string> json = JsonText(list, /*compact=*/false);
+  if (json.ok()) return {200, "application/json", *std::move(json)};
+  return {500, "text/plain; charset=utf-8", absl::StrCat(json.status().message(), "\n")};
+}
+
 }  // namespace
 
 HttpResponse PageAt(const std::string& path, const StreamList& list,
@@ -282,7 +290,7 @@ HttpResponse PageAt(const std::string& path, const StreamList& list,
   if (path == "/metrics") {
     return {200, "text/plain; version=0.0.4; charset=utf-8", MetricsText(list)};
   }
-  if (path == "/streams.json") return {200, "application/json", JsonText(list, /*compact=*/false)};
+  if (path == "/streams.json") return JsonPage(list);
   if (path == "/style.css") return {200, "text/css; charset=utf-8", kStyleSheet};
   if (path == "/live.js") return {200, "text/javascript; charset=utf-8", kScript};
   if (path == "/health") {

@@ -1,14 +1,13 @@
 #include "bench/report/json_file.h"
 
-#include <google/protobuf/stubs/common.h>
-#include <google/protobuf/util/json_util.h>
-
 #include <algorithm>
 #include <cstdio>
 #include <cstdlib>
 
+#include "absl/status/statusor.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "base/json_text.h"
 #include "bench/report/table.h"
 
 namespace hawser::bench {
@@ -29,19 +28,10 @@ absl::Status JsonFile::Open(const std::string& path) {
 
 absl::Status JsonFile::Write(const google::protobuf::Message& results) {
   if (!file_.is_open()) return absl::OkStatus();
-  google::protobuf::util::JsonPrintOptions options;
-#if GOOGLE_PROTOBUF_VERSION >= 5026000
-  options.always_print_fields_with_no_presence = true;
-#else
-  options.always_print_primitive_fields = true;
-#endif
-  options.preserve_proto_field_names = true;
-  std::string json;
-  const bool converted = google::protobuf::util::MessageToJsonString(results, &json, options).ok();
-  file_ << json << "\n" << std::flush;
-  if (!converted || !file_) {
-    return absl::UnavailableError(absl::StrCat("--json: cannot write ", path_));
-  }
+  const absl::StatusOr<std::string> json = JsonText(results, /*compact=*/true);
+  if (!json.ok()) return json.status();
+  file_ << *json << std::flush;
+  if (!file_) return absl::UnavailableError(absl::StrCat("--json: cannot write ", path_));
   std::printf("All results: %s\n", path_.c_str());
   return absl::OkStatus();
 }

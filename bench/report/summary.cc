@@ -1,11 +1,11 @@
 #include "bench/report/summary.h"
 
 #include <algorithm>
-#include <cmath>
 #include <map>
 #include <string>
+#include <utility>
 
-#include "absl/strings/str_cat.h"
+#include "base/shares_text.h"
 #include "bench/report/json_file.h"
 #include "bench/report/table.h"
 
@@ -55,14 +55,13 @@ std::string LimitsOf(const std::vector<Measurement>& measurements, const std::st
     seconds += each.seconds();
     for (const auto& wait : each.waited_seconds()) waits[wait.first] += wait.second;
   }
-  std::string text;
+  std::vector<NamedShare> shares;
   for (const auto& [reason, waited] : waits) {
-    if (waited <= seconds / 100) continue;
     // The waits include the end of a phase, in which the last entries drain.
-    absl::StrAppend(&text, text.empty() ? "" : ", ", reason, " ",
-                    std::lround(100 * std::min(waited / seconds, 1.0)), " %");
+    if (waited > 0) shares.push_back({reason, std::min(waited / seconds, 1.0)});
   }
-  return text.empty() && !waits.empty() ? "nothing" : text;
+  const std::string text = SharesText(std::move(shares));
+  return text.empty() && !waits.empty() ? kLimitedByNothing : text;
 }
 
 void AddRatios(const std::vector<Measurement>& measurements, std::vector<Summary>* summaries) {

@@ -9,6 +9,9 @@
 
 namespace hawser::bench {
 
+// The value of Summary::limited_by if no cause of waits has 1 % of the time.
+inline constexpr char kLimitedByNothing[] = "nothing";
+
 // The contestant whose latency is the reference for all ratios.
 inline constexpr char kReferenceContestant[] = "tcp";
 

@@ -16,8 +16,8 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "admin/diagnosis/json_text.h"
 #include "admin/diagnosis/members.h"
+#include "base/json_text.h"
 #include "base/read_file.h"
 #include "tools/hawserctl/address.h"
 #include "transport/link/security/certificates.h"
@@ -163,9 +163,12 @@ int Client::Report(const grpc::Status& status) const {
   }
 }
 
-void PrintJson(const google::protobuf::Message& message, bool compact) {
-  std::fputs(admin::JsonText(message, compact).c_str(), stdout);
+int PrintJson(const google::protobuf::Message& message, bool compact) {
+  const absl::StatusOr<std::string> json = JsonText(message, compact);
+  if (!json.ok()) return Complain(kExitFailed, json.status().message());
+  std::fputs(json->c_str(), stdout);
   std::fflush(stdout);
+  return kExitOk;
 }
 
 std::string ServerNameOf(const std::string& name, uint64_t node) {

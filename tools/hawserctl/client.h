@@ -61,8 +61,9 @@ int Call(const ToolFlags& flags, Method<Request, Response> method, const Request
   return (*client)->Report((stub->*method)((*client)->Context().get(), request, response));
 }
 
-// Prints `message` as JSON, on one line if `compact` is true.
-void PrintJson(const google::protobuf::Message& message, bool compact);
+// Prints `message` as JSON, on one line if `compact` is true. Returns 0, or prints an error to
+// stderr and returns the exit code of the program.
+[[nodiscard]] int PrintJson(const google::protobuf::Message& message, bool compact);
 
 // Returns the name that the certificate of `node` has if `name` is that of another node.
 std::string ServerNameOf(const std::string& name, uint64_t node);

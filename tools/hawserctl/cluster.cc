@@ -175,7 +175,7 @@ int RunHealth(const ToolFlags& flags, Arguments arguments) {
     report.set_node(list.node().node());
     report.set_healthy(problems.empty());
     for (const std::string& problem : problems) report.add_problems(problem);
-    PrintJson(report, /*compact=*/false);
+    if (const int error = PrintJson(report, /*compact=*/false); error != 0) return error;
   } else {
     std::puts(problems.empty() ? "healthy" : absl::StrJoin(problems, "\n").c_str());
     std::fflush(stdout);
@@ -197,7 +197,7 @@ int RunCluster(const ToolFlags& flags, Arguments arguments) {
   }
   const admin::Cluster cluster = JudgeCluster(survey.first(), survey.responses(), absl::Now());
   if (flags.json) {
-    PrintJson(cluster, /*compact=*/false);
+    if (const int error = PrintJson(cluster, /*compact=*/false); error != 0) return error;
   } else {
     std::fputs(ClusterText(cluster, survey.responses()).c_str(), stdout);
     std::fputs(survey.FailuresText().c_str(), stdout);

@@ -1,6 +1,7 @@
 #include <cstdio>
 #include <string>
 
+#include "absl/status/statusor.h"
 #include "tools/hawserctl/command.h"
 #include "tools/hawserctl/doctor.h"
 
@@ -74,8 +75,9 @@ int RunDoctor(const ToolFlags& flags, Arguments arguments) {
   if (arguments.size() > 1) return Complain(kExitUsage, "doctor takes one node, or no arguments");
   if (!arguments.empty()) return RunPathDoctor(flags, arguments[0]);
   bool rdma = false;
-  const std::string text = Doctor(flags.json, &rdma);
-  std::fwrite(text.data(), 1, text.size(), stdout);
+  const absl::StatusOr<std::string> text = Doctor(flags.json, &rdma);
+  if (!text.ok()) return Complain(kExitFailed, text.status().message());
+  std::fwrite(text->data(), 1, text->size(), stdout);
   return rdma ? kExitOk : kExitFailed;
 }
 

@@ -213,7 +213,7 @@ SelfTest RunSelfTest(const std::string& rdma_address) {
   return test;
 }
 
-std::string Doctor(bool json, bool* rdma) {
+absl::StatusOr<std::string> Doctor(bool json, bool* rdma) {
   const HostFacts facts = GatherFacts();
   Report report = Diagnose(facts);
   const auto v4 = std::find_if(report.addresses.begin(), report.addresses.end(),
@@ -223,7 +223,8 @@ std::string Doctor(bool json, bool* rdma) {
   const SelfTest test = RunSelfTest(address);
   AddSelfTest(test, &report);
   *rdma = report.rdma;
-  return json ? ReportJson(facts, report, test) : ReportText(report, test);
+  if (json) return ReportJson(facts, report, test);
+  return ReportText(report, test);
 }
 
 }  // namespace hawser::ctl

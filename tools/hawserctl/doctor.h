@@ -5,6 +5,7 @@
 
 #include <string>
 
+#include "absl/status/statusor.h"
 #include "tools/hawserctl/doctor_report.h"
 
 namespace hawser::ctl {
@@ -14,7 +15,7 @@ namespace hawser::ctl {
 SelfTest RunSelfTest(const std::string& rdma_address);
 
 // Returns the output of the command. Sets `*rdma` to true if RDMA can be used.
-std::string Doctor(bool json, bool* rdma);
+absl::StatusOr<std::string> Doctor(bool json, bool* rdma);
 
 }  // namespace hawser::ctl
 

@@ -1,7 +1,6 @@
 #include "tools/hawserctl/doctor_report.h"
 
 #include <google/protobuf/struct.pb.h>
-#include <google/protobuf/util/json_util.h>
 
 #include <algorithm>
 #include <utility>
@@ -10,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
+#include "base/json_text.h"
 #include "tools/hawserctl/old_names.h"
 
 namespace hawser::ctl {
@@ -376,7 +376,8 @@ std::string ReportText(const Report& report, const SelfTest& test) {
   return text;
 }
 
-std::string ReportJson(const HostFacts& facts, const Report& report, const SelfTest& test) {
+absl::StatusOr<std::string> ReportJson(const HostFacts& facts, const Report& report,
+                                       const SelfTest& test) {
   Value json;
   Struct& out = *json.mutable_struct_value();
   Set("link", report.rdma ? "rdma" : "grpc", &out);
@@ -402,11 +403,7 @@ std::string ReportJson(const HostFacts& facts, const Report& report, const SelfT
   TimesJson("grpc", test.grpc, times);
   TimesJson("rdma", test.rdma, times);
   AddOldNames(&json);
-  google::protobuf::util::JsonPrintOptions options;
-  options.add_whitespace = true;
-  std::string text;
-  if (!google::protobuf::util::MessageToJsonString(json, &text, options).ok()) return "{}\n";
-  return text;
+  return JsonText(json, /*compact=*/false);
 }
 
 }  // namespace hawser::ctl

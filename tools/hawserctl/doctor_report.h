@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/status/statusor.h"
 #include "tools/hawserctl/doctor_facts.h"
 
 namespace hawser::ctl {
@@ -48,7 +49,8 @@ Report Diagnose(const HostFacts& facts);
 void AddSelfTest(const SelfTest& test, Report* report);
 
 std::string ReportText(const Report& report, const SelfTest& test);
-std::string ReportJson(const HostFacts& facts, const Report& report, const SelfTest& test);
+absl::StatusOr<std::string> ReportJson(const HostFacts& facts, const Report& report,
+                                       const SelfTest& test);
 
 }  // namespace hawser::ctl
 

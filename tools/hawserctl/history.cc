@@ -43,7 +43,7 @@ int RunEvents(const ToolFlags& flags, Arguments arguments) {
     if (const int error = Call(flags, &Stub::GetStream, request, &stream); error != 0) return error;
   }
   if (flags.json) {
-    PrintJson(history, /*compact=*/false);
+    if (const int error = PrintJson(history, /*compact=*/false); error != 0) return error;
   } else {
     std::fputs(EventsText(history, TerminalColumns()).c_str(), stdout);
   }
@@ -55,7 +55,7 @@ int RunMetrics(const ToolFlags& flags, Arguments arguments) {
   admin::Metrics metrics;
   if (const int error = Call(flags, &Stub::GetMetrics, {}, &metrics); error != 0) return error;
   if (flags.json) {
-    PrintJson(metrics, /*compact=*/false);
+    if (const int error = PrintJson(metrics, /*compact=*/false); error != 0) return error;
   } else {
     std::fputs(metrics.text().c_str(), stdout);
   }

@@ -124,7 +124,7 @@ int RunPathDoctor(const ToolFlags& flags, const std::string& argument) {
   }
   AddFindings(&report);
   if (flags.json) {
-    PrintJson(report, /*compact=*/false);
+    if (const int error = PrintJson(report, /*compact=*/false); error != 0) return error;
   } else {
     std::fputs(PathText(report, TerminalColumns()).c_str(), stdout);
   }

@@ -58,7 +58,7 @@ int RunStreams(const ToolFlags& flags, Arguments arguments) {
   admin::StreamList list;
   if (const int error = Call(flags, &Stub::ListStreams, {}, &list); error != 0) return error;
   if (flags.json) {
-    PrintJson(list, /*compact=*/false);
+    if (const int error = PrintJson(list, /*compact=*/false); error != 0) return error;
   } else {
     Print(flags.wide ? WideStreamsText(list, TerminalColumns())
                      : StreamsText(list, TerminalColumns()));
@@ -76,7 +76,7 @@ int RunStream(const ToolFlags& flags, Arguments arguments) {
   admin::Stream stream;
   if (const int error = Call(flags, &Stub::GetStream, request, &stream); error != 0) return error;
   if (flags.json) {
-    PrintJson(stream, /*compact=*/false);
+    if (const int error = PrintJson(stream, /*compact=*/false); error != 0) return error;
   } else {
     Print(StreamText(stream));
   }
@@ -106,7 +106,7 @@ int RunWatch(const ToolFlags& flags, Arguments arguments) {
                       absl::StrCat("node ", admin::NameIn(list, missing), " is not a peer"));
     }
     if (flags.json) {
-      PrintJson(update, /*compact=*/true);
+      if (const int error = PrintJson(update, /*compact=*/true); error != 0) return error;
     } else {
       PrintUpdate(update, &names);
     }

@@ -18,8 +18,9 @@ constexpr absl::Duration kInterval = absl::Seconds(2);
 constexpr int kGroupsShown = 8;
 constexpr char kClearScreen[] = "\x1b[H\x1b[2J";
 
-void PrintUpdate(const ToolFlags& flags, const admin::StreamList& before,
-                 const admin::StreamList& now, double seconds) {
+// Returns 0, or the exit code of the program after an error.
+int PrintUpdate(const ToolFlags& flags, const admin::StreamList& before,
+                const admin::StreamList& now, double seconds) {
   if (flags.json) {
     admin::Sample sample = SampleBetween(before, now, seconds, kGroupsShown);
     sample.set_time_ms(absl::ToUnixMillis(absl::Now()));
@@ -29,6 +30,7 @@ void PrintUpdate(const ToolFlags& flags, const admin::StreamList& before,
   std::printf("%s%s", columns > 0 ? kClearScreen : "",
               TopText(before, now, seconds, kGroupsShown, columns).c_str());
   std::fflush(stdout);
+  return kExitOk;
 }
 
 }  // namespace
@@ -45,7 +47,10 @@ int RunTop(const ToolFlags& flags, Arguments arguments) {
     const grpc::Status status = (**client)->ListStreams((*client)->Context().get(), {}, &now);
     if (!status.ok()) return (*client)->Report(status);
     const absl::Time now_at = absl::Now();
-    if (update > 0) PrintUpdate(flags, before, now, absl::ToDoubleSeconds(now_at - before_at));
+    if (update > 0) {
+      const double seconds = absl::ToDoubleSeconds(now_at - before_at);
+      if (const int error = PrintUpdate(flags, before, now, seconds); error != 0) return error;
+    }
     before = std::move(now);
     before_at = now_at;
   }

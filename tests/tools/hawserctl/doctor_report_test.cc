@@ -122,7 +122,7 @@ TEST(DoctorReportTest, NothingIsBadOnAMachineWithoutDevice) {
   const std::string text = ReportText(Diagnose(facts), {});
   EXPECT_EQ(text.find("bad"), std::string::npos) << text;
   EXPECT_NE(text.find("\nHawser uses gRPC on this machine."), std::string::npos) << text;
-  const std::string json = ReportJson(facts, Diagnose(facts), {});
+  const std::string json = ReportJson(facts, Diagnose(facts), {}).value();
   EXPECT_NE(json.find("\"why\": \"there is no RDMA device"), std::string::npos) << json;
 }
 
@@ -235,7 +235,7 @@ TEST(DoctorReportTest, JsonHasReasonFindingsAndDevices) {
   HostFacts facts = GoodHost();
   facts.interfaces[2].addresses.clear();
   google::protobuf::Struct json;
-  const std::string text = ReportJson(facts, Diagnose(facts), GoodTest());
+  const std::string text = ReportJson(facts, Diagnose(facts), GoodTest()).value();
   ASSERT_TRUE(google::protobuf::util::JsonStringToMessage(text, &json).ok()) << text;
   const auto& fields = json.fields();
   EXPECT_EQ(fields.at("link").string_value(), "grpc");

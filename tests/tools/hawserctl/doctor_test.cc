@@ -10,7 +10,7 @@ namespace {
 
 TEST(DoctorTest, TextNamesUsableLink) {
   bool rdma = false;
-  const std::string text = Doctor(/*json=*/false, &rdma);
+  const std::string text = Doctor(/*json=*/false, &rdma).value();
   EXPECT_NE(text.find("  grpc  minimum "), std::string::npos) << text;
   EXPECT_EQ(rdma, text.find("RDMA can be used.") != std::string::npos) << text;
   const bool grpc = text.find("Only gRPC can be used: ") != std::string::npos ||
@@ -25,7 +25,7 @@ TEST(DoctorTest, TextNamesUsableLink) {
 
 TEST(DoctorTest, JsonNamesUsableLink) {
   bool rdma = false;
-  const std::string text = Doctor(/*json=*/true, &rdma);
+  const std::string text = Doctor(/*json=*/true, &rdma).value();
   EXPECT_NE(text.find(rdma ? "\"link\": \"rdma\"" : "\"link\": \"grpc\""), std::string::npos)
       << text;
 }
