@@ -30,18 +30,6 @@ std::string ReadRecordsOrExit(const std::string& path, size_t bytes_min) {
   return *std::move(bytes);
 }
 
-Workload DefaultWorkload() {
-  Workload workload;
-  workload.set_followers(2);
-  workload.set_entry_bytes(64);
-  workload.set_max_entry_bytes(64);
-  workload.set_depth(1);
-  workload.set_entries_per_message(1);
-  workload.set_ack_every(1);
-  workload.set_groups(1);
-  return workload;
-}
-
 int EffectiveAckEvery(const Workload& workload) {
   return std::max(1, std::min(workload.ack_every(),
                               workload.depth() / std::max(1, workload.entries_per_message())));

@@ -28,9 +28,6 @@ inline constexpr uint64_t FollowerNode(int follower) { return static_cast<uint64
 // The term of all messages and entries.
 inline constexpr uint64_t kTerm = 1;
 
-// Returns a workload with two followers, in which one entry of 64 B is uncommitted at any time.
-Workload DefaultWorkload();
-
 // Returns workload.ack_every(), but at most the number of messages that can be uncommitted. If a
 // follower waited for more messages than the leader can send, both would wait forever.
 int EffectiveAckEvery(const Workload& workload);

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "gtest/gtest.h"
+#include "tests/bench/default_workload.h"
 
 namespace hawser::bench {
 namespace {

@@ -8,6 +8,7 @@
 #include "bench/replication/replica_follower.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "tests/bench/default_workload.h"
 
 namespace hawser::bench {
 namespace {

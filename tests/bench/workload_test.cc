@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "gtest/gtest.h"
+#include "tests/bench/default_workload.h"
 
 namespace hawser::bench {
 namespace {
