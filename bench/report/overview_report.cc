@@ -89,7 +89,7 @@ Comparison CompareWithBaseline(const Results& run, const RowResults& row, size_t
   const auto percent = [](double factor) { return std::abs(factor - 1) * 100; };
   if (!ratio.IsResolved() || percent(ratio.median) < kResolvedPercentMin) {
     return {Outcome::kNotResolved,
-            absl::StrCat("is not resolved against ", kTransportNames[baseline])};
+            absl::StrCat("shows no measurable difference from ", kTransportNames[baseline])};
   }
   const bool higher = ratio.median > 1;
   const bool wins = higher != IsOpenLoop(row);
@@ -165,8 +165,8 @@ std::string WhoWon(const Results& run, const std::vector<RowResults>& rows) {
                           kTransportNames[baseline], count(Outcome::kWin), count(Outcome::kLoss),
                           rows.size());
   }
-  return absl::StrCat(text, "A difference is not resolved if it is within the noise of the ",
-                      run.rounds(), " rounds.\n");
+  return absl::StrCat(text, "A difference is measurable if it is at least ", kResolvedPercentMin,
+                      "% and exceeds the noise of the ", run.rounds(), " rounds.\n");
 }
 
 }  // namespace

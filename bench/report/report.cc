@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
+#include "bench/report/summary.h"
 #include "bench/report/table.h"
 #include "bench/support/placement.h"
 
@@ -58,6 +59,15 @@ std::vector<std::string> Row(const Summary& summary, bool has_system_calls) {
   row.push_back(absl::StrFormat("%.0f", summary.max().drops()));
   row.push_back(summary.p50_verdict().empty() ? "-" : summary.p50_verdict());
   return row;
+}
+
+// Returns the line that states why the messages of a contestant have waited.
+std::string LimitsLine(const Summary& summary) {
+  const std::string& name = summary.workload().contestant();
+  if (summary.limited_by() == kLimitedByNothing) {
+    return absl::StrCat(name, ": messages almost never waited in Hawser's queues.\n");
+  }
+  return absl::StrCat(name, " was limited by: ", summary.limited_by(), "\n");
 }
 
 std::string Legend(const Results& run) {
@@ -146,8 +156,7 @@ std::string FormatTables(const Results& run) {
     for (; i < run.summary_size() && WorkloadName(run.summary(i).workload()) == name; ++i) {
       table.Add(Row(run.summary(i), has_system_calls));
       if (run.summary(i).limited_by().empty()) continue;
-      absl::StrAppend(&limits, limits.empty() ? "\n" : "", run.summary(i).workload().contestant(),
-                      " was limited by: ", run.summary(i).limited_by(), "\n");
+      absl::StrAppend(&limits, limits.empty() ? "\n" : "", LimitsLine(run.summary(i)));
     }
     absl::StrAppend(&text, "\n", name, "\n\n", table.Format(), limits);
   }

@@ -48,6 +48,17 @@ class FirstTableTest(unittest.TestCase):
         self.assertIn("Left out: the wait after a brief outage; rates on slow links. Reason: "
                       "this user cannot create network namespaces", text)
 
+    def test_note_on_queues_names_only_the_links_on_which_entries_waited(self):
+        def note(*limits):
+            series = dict.fromkeys(("hawser_poll", "tcp_short", "etcd"), [1] * 10)
+            with unittest.mock.patch.multiple(
+                    first_rows, _need_slow_links=unittest.mock.Mock(),
+                    _replicate=unittest.mock.Mock(side_effect=[(series, each) for each in limits])):
+                return first_rows.rates(pathlib.Path("/nowhere"))[0].note
+
+        self.assertEqual(note("nothing", "nothing"), "")
+        self.assertRegex(note("nothing", "window 9 %"), r": window 9 % on 100 Mbit/s\.$")
+
     def test_failed_program_leaves_its_rows_out(self):
         with self.assertRaises(first_rows.Failed):
             first_rows._run("false")

@@ -111,7 +111,8 @@ TEST(OverviewTest, MoreEntriesWinAClosedLoopAndLowerLatencyWinsAnOpenLoop) {
 
 TEST(OverviewTest, SmallDifferenceInAllRoundsIsNotResolved) {
   EXPECT_THAT(OverviewOf(InEachRound(102, 100, 98)),
-              HasSubstr("With one entry in flight, Hawser is not resolved against plain TCP\n"
+              HasSubstr("With one entry in flight, Hawser shows no measurable "
+                        "difference from plain TCP\n"
                         "  and beats etcd's formats (4 to 4% more entries/s).\n"));
 }
 
@@ -121,9 +122,11 @@ TEST(OverviewTest, LargeDifferenceIsNotResolvedIfTwoOfNineRoundsContradictIt) {
     // Plain TCP is ahead in two rounds, and etcd's formats are ahead in one.
     return round <= (contestant == 1 ? 2 : 1) ? 300 : 100;
   });
-  EXPECT_THAT(text, HasSubstr("With one entry in flight, Hawser is not resolved against plain TCP\n"
+  EXPECT_THAT(text, HasSubstr("With one entry in flight, Hawser shows no measurable "
+                              "difference from plain TCP\n"
                               "  and beats etcd's formats (100 to 100% more entries/s).\n"));
   EXPECT_THAT(text, HasSubstr("Against plain TCP, Hawser won 0 and lost 0 of 5"));
+  EXPECT_THAT(text, HasSubstr("is at least 3% and exceeds the noise of the 9 rounds.\n"));
 }
 
 TEST(OverviewTest, FewerThanFiveRoundsHaveNoWinner) {

@@ -4,9 +4,9 @@
 #include <vector>
 
 #include "bench/report/summary.h"
-#include "bench/support/workload.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "tests/bench/default_workload.h"
 
 namespace hawser::bench {
 namespace {
@@ -120,6 +120,15 @@ TEST(ReportTest, ProgressLineHasRoundAndResult) {
   const Results run = RunOf(ThreeRounds());
   EXPECT_EQ(FormatProgress(Measured("grpc_sync", 2, 35), run, 12),
             "[  6/12] round 2/3  64 B depth 1     grpc_sync        p50 35.0 us, 1800 entries/s\n");
+}
+
+TEST(ReportTest, ContestantWithoutWaitsGetsASentenceInsteadOfCauses) {
+  std::vector<Measurement> all = {Measured("hawser", 1, 10), Measured("hawser_poll", 1, 10)};
+  (*all[0].mutable_waited_seconds())["network"] = 0.25;
+  (*all[1].mutable_waited_seconds())["network"] = 0;
+  EXPECT_THAT(FormatTables(RunOf(all)),
+              HasSubstr("\nhawser was limited by: network 50 %\n"
+                        "hawser_poll: messages almost never waited in Hawser's queues.\n"));
 }
 
 TEST(SummaryTest, LimitsAreSharesOfAllRounds) {
