@@ -1,12 +1,14 @@
-// Checks encoder and decoder against the examples in docs/reference/codec_format.md.
+// Checks encoder and decoder against the examples in docs/reference/codec_format.md and
+// docs/codec.md.
 //
-// If the environment variable PRINT_PAGE is set, the test prints the page with the actual output of
-// the encoder.
+// If the environment variable PRINT_PAGE is set, the test prints codec_format.md with the actual
+// output of the encoder.
 
 #include <cstdlib>
 #include <deque>
 #include <fstream>
 #include <iostream>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -16,6 +18,8 @@
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "codec/message_codec.h"
+#include "codec/msgapp_v2.h"
+#include "codec/raftpb_wire.h"
 #include "gtest/gtest.h"
 #include "tests/codec/codec_test_util.h"
 #include "tests/support/raft_rs_messages.h"
@@ -24,6 +28,7 @@ namespace hawser {
 namespace {
 
 constexpr char kPage[] = "docs/reference/codec_format.md";
+constexpr char kGuide[] = "docs/codec.md";
 constexpr char kMessage[] = "    message ";
 constexpr char kBytes[] = "    bytes";
 
@@ -151,6 +156,70 @@ TEST(CodecFormatTest, ExamplesInDocumentationMatchEncoder) {
     }
   }
   EXPECT_GT(examples, 10);
+}
+
+// A message of the guide, and the bytes that the guide shows for it.
+struct GuideExample {
+  std::string line;
+  std::map<std::string, std::string> hex;  // By the name of the format, as Hex() returns them.
+};
+
+// Returns the examples of the guide, and stores its last table in `table`. Each indented line is a
+// message, or has bytes of the last message in the format that was named last.
+std::vector<GuideExample> ReadGuide(std::vector<std::string>* table) {
+  std::vector<GuideExample> examples;
+  std::ifstream page(kGuide);
+  std::string format;
+  for (std::string line; std::getline(page, line);) {
+    if (absl::StartsWith(line, "|-")) {
+      table->clear();
+    } else if (absl::StartsWith(line, "| ")) {
+      table->push_back(line);
+    } else if (absl::StartsWith(line, kMessage)) {
+      examples.push_back({line, {}});
+    } else if (absl::StartsWith(line, "    ")) {
+      const std::string code = line.substr(0, line.find('#'));
+      for (const absl::string_view word : absl::StrSplit(code, ' ', absl::SkipEmpty())) {
+        if (word.size() > 2) {
+          format = std::string(word);
+        } else {
+          absl::StrAppend(&examples.at(examples.size() - 1).hex[format], " ", word);
+        }
+      }
+    }
+  }
+  return examples;
+}
+
+TEST(CodecFormatTest, BytesAndSizesInGuideMatchAllThreeEncoders) {
+  std::vector<std::string> sizes;
+  const std::vector<GuideExample> examples = ReadGuide(&sizes);
+  ASSERT_EQ(examples.size(), sizes.size());
+  MessageEncoder encoder;
+  encoder.Reset(ExtendedDecoder());
+  MsgAppV2Encoder etcd_encoder;
+  std::map<std::string, int> shown;
+  for (size_t i = 0; i < examples.size(); ++i) {
+    SCOPED_TRACE(examples[i].line);
+    Example example;
+    Parse(examples[i].line, &example);
+    std::string raftpb(RaftpbSize(example.message), '\0');
+    WriteRaftpb(example.message, raftpb.data());
+    std::string etcd(etcd_encoder.Size(example.message), '\0');
+    etcd_encoder.Encode(example.message, etcd.data());
+    std::string ours(MessageEncoder::SizeBound(example.message), '\0');
+    ours.resize(encoder.Encode(example.group, example.message, ours.data(), ours.size()));
+
+    std::map<std::string, std::string> bytes = {
+        {"raftpb", raftpb}, {"msgappv2", etcd}, {"hawser", ours}};
+    for (const auto& [format, hex] : examples[i].hex) {
+      EXPECT_EQ(hex, Hex(bytes[format])) << format;
+      ++shown[format];
+    }
+    EXPECT_EQ(sizes[i].substr(sizes[i].find('|', 1)),
+              absl::StrCat("| ", raftpb.size(), " | ", etcd.size(), " | ", ours.size(), " |"));
+  }
+  EXPECT_EQ(shown, (std::map<std::string, int>{{"hawser", 3}, {"msgappv2", 1}, {"raftpb", 1}}));
 }
 
 }  // namespace
