@@ -11,7 +11,6 @@ load(
     "renamed_program_test",
 )
 load("//build_defs:precompiled.bzl", "precompiled_copts", "precompiled_deps")
-load("//build_defs:single_files.bzl", "single_files")
 
 # The warnings of this project. .bazelrc makes them errors.
 HAWSER_COPTS = [
@@ -189,8 +188,6 @@ def hawser_joined():
         deps = unit.deps,
         **common
     )
-    if unit.sources and native.package_name().partition("/")[0] not in ["bench", "tests"]:
-        single_files(name = "single_files", srcs = unit.sources, library = ":joined_sources")
     unit = members_of("joined_tests")
     if not unit.sources:
         return

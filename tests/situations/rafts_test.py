@@ -47,6 +47,10 @@ class Installation(unittest.TestCase):
         return self.drive("failover.py", command, self.raft, self.prefix, self.member,
                           "--members=3", "--jobs=3", *arguments)
 
+
+class OlderReleases(Installation):
+    """The test that runs only before a release."""
+
     def run_beside(self, commit: str) -> None:
         release = releases.find(commit)
         if not release:
@@ -57,12 +61,8 @@ class Installation(unittest.TestCase):
         self.assertTrue(member.exists(), f"run tests/situations/releases.py {self.raft}")
         self.situations("other_version", "--other", release.prefix, member)
 
-
-class OlderReleases(Installation):
-    """The test that runs only before a release."""
-
     def test_members_of_earlier_releases_work_beside_current_ones(self) -> None:
-        for commit in releases.COMMITS[:-1]:
+        for commit in releases.COMMITS:
             with self.subTest(commit):
                 self.run_beside(commit)
 
@@ -80,9 +80,6 @@ class Cluster(Installation):
 
     def test_soak(self) -> None:
         self.soak(self.soak_properties, *self.soak_flags)
-
-    def test_members_of_earlier_releases_work_beside_current_ones(self) -> None:
-        self.run_beside(releases.COMMITS[-1])
 
 
 class Adapter(Cluster):

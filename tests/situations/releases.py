@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Builds earlier releases from the history of the repository, with a member of each Raft.
 
-    tests/situations/releases.py [--latest] RAFT...
+    tests/situations/releases.py RAFT...
     tests/situations/releases.py --check
 
 The builds stay in the user's cache. The member programs are those of this checkout. --check builds
@@ -157,12 +157,12 @@ def build(release: Build, rafts: list[str]) -> None:
 
 
 def main() -> None:
-    rafts = [word for word in sys.argv[1:] if word not in ("--check", "--latest")]
+    rafts = [word for word in sys.argv[1:] if word != "--check"]
     if unknown := set(rafts) - INPUTS.keys():
         sys.exit(f"unknown Raft {min(unknown)}; there are: {', '.join(INPUTS)}")
     rafts = [raft for raft in rafts
              if raft != "nuraft" or toolchains.flags_for_nuraft() is not None]
-    for commit in COMMITS[-1:] if "--latest" in sys.argv else COMMITS:
+    for commit in COMMITS:
         release = find(commit)
         if not release:
             print(f"No test can run an earlier release: {describe_lack(commit)}", flush=True)

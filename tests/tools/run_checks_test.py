@@ -45,14 +45,17 @@ class ArgumentsTest(unittest.TestCase):
     def test_checks_without_a_build_come_first(self):
         lint = listed("lint")[1]
         self.assertEqual(["history", *lint, "packages", "clang-tidy"],
-                         listed("all")[1][:len(lint) + 3])
+                         listed("release")[1][:len(lint) + 3])
+        self.assertEqual([*lint, "packages", "clang-tidy"], listed("all")[1][:len(lint) + 2])
 
     def test_quick_leaves_out_only_the_sanitizers(self):
         self.assertEqual({"asan", "tsan"}, set(parts.NAMES) - set(listed("--quick")[0]))
 
-    def test_release_adds_fuzzers_and_single_files(self):
-        self.assertEqual([*listed("all")[1], "fuzzers", "build of single files"],
-                         listed("release")[1])
+    def test_release_adds_earlier_releases_fuzzers_and_single_files(self):
+        added = ["history", "earlier releases", "fuzzers", "build of single files"]
+        release = listed("release")[1]
+        self.assertEqual(added, [name for name in release if name in added])
+        self.assertEqual(listed("all")[1], [name for name in release if name not in added])
         self.assertEqual(listed("release"), listed("--all"))
 
     def test_release_can_be_limited_to_parts(self):
@@ -60,11 +63,19 @@ class ArgumentsTest(unittest.TestCase):
 
     def test_only_release_has_its_tests_and_the_older_releases(self):
         for release in (False, True):
-            build, earlier, tests = steps.optimized_steps(parts.named(["rust"]), release)
-            self.assertEqual(release, "--latest" not in earlier.command)
+            build, *earlier, tests = steps.optimized_steps(parts.named(["rust"]), release)
+            self.assertEqual([["openraft", "raft-rs"]] if release else [],
+                             [step.command[1:] for step in earlier])
             for word in build.command + tests.command:
                 if "_tag_filters=" in word:
                     self.assertEqual(release, "-release" not in word, word)
+
+    def test_tsan_runs_both_links_and_for_a_release_the_unit_tests_too(self):
+        for release in (False, True):
+            command = steps.steps_of(parts.named(["tsan"]), release)[-1].command
+            self.assertIn("//tests/integration:threads_test", command)
+            self.assertIn("//tests/integration:threads_card_test", command)
+            self.assertEqual(release, "//tests/transport/node/..." in command)
 
     def test_unit_tests_leave_the_optimized_build_only_if_asan_runs_them(self):
         self.assertNotIn("optimized", steps.optimized_tags(parts.named(["core", "tsan"]), False))
@@ -107,7 +118,7 @@ class GateTest(unittest.TestCase):
         self.assertTrue(steps.lint_steps()[-1].is_gate)
 
     def test_shallow_clone_ends_only_ci_in_the_first_step(self):
-        step = steps.steps_of(list(parts.PARTS))[0]
+        step = steps.steps_of(list(parts.PARTS), release=True)[0]
         self.assertTrue(step.is_gate)
         with tempfile.TemporaryDirectory() as empty:
             subprocess.run(["git", "init", "--quiet", "--bare", empty], check=True)

@@ -15,7 +15,7 @@ class Part:
     targets: tuple[str, ...] = ()
     # Targets that match these patterns, but belong to another part.
     without: tuple[str, ...] = ()
-    # The Rafts whose tests run members of earlier releases.
+    # The Rafts whose tests for a release run members of earlier releases.
     rafts: tuple[str, ...] = ()
     # Whether the part has tests with the tag "compiles".
     compiles: bool = False
@@ -97,7 +97,7 @@ PARTS = (
     Part("rdma", "RDMA links in a virtual machine", _below("tests/rdma_vm")),
     Part("asan", "the C++ tests with AddressSanitizer and UndefinedBehaviorSanitizer"),
     Part("tsan", "the C++ tests that use threads, with ThreadSanitizer"),
-    Part("clang-tidy", "all C++ with clang-tidy, the thread annotations, and missing includes"),
+    Part("clang-tidy", "all C++ with clang-tidy and the thread annotations"),
     Part("lint", "what needs no build: formats, linters, types, rules, generated pages and scripts",
          (*_below("tests/tidy"), "//tests/tools:all", _CODE_BLOCKS_TEST)),
 )
@@ -119,9 +119,15 @@ def patterns_of(parts: list[Part]) -> list[str]:
     return patterns
 
 
-# The tests that run with ThreadSanitizer. Tests with a single thread cannot have data races.
+# The tests that always run with ThreadSanitizer: whole nodes on both links, which several threads
+# call, and the C interface.
 THREADED_TESTS = [
     "//tests/adapters/c:c_content_test", "//tests/adapters/c:c_turn_test",
+    *(f"//tests/integration:{name}{link}_test" for link in ("", "_card") for name in (
+        "admin", "api_program", "life_cycle", "promises", "threads", "tls_reload")),
+]
+# Those that a release adds. Tests with a single thread cannot have data races.
+THREADED_TESTS_OF_RELEASE = [
     "//tests/admin:status_poller_test", "//tests/integration/...",
     # The libraft adapter runs on one thread; only this test of it uses several.
     "//tests/adapters/libraft:raft_io_loop_test",

@@ -141,9 +141,8 @@ def optimized_steps(selected: list[parts.Part], release: bool) -> list[Step]:
                             "--local_test_jobs=HOST_CPUS")]
     else:
         steps = [Step("build", bazel("build", "opt", targets, built, WITH_DIGESTS))]
-    if rafts := [raft for part in selected for raft in part.rafts]:
-        which = [] if release else ["--latest"]
-        steps.append(Step("earlier releases", ["tests/situations/releases.py", *which, *rafts]))
+    if release and (rafts := [raft for part in selected for raft in part.rafts]):
+        steps.append(Step("earlier releases", ["tests/situations/releases.py", *rafts]))
     tests = bazel_test("tests", "opt", targets, built, f"--test_tag_filters={tags},-compiles")
     return [*steps, tests]
 
@@ -171,8 +170,9 @@ def steps_of(selected: list[parts.Part], release: bool = False) -> list[Step]:
     if "asan" in names:
         steps += sanitizer_steps("asan", "asan-ubsan", ["//tests/..."])
     if "tsan" in names:
-        steps += sanitizer_steps("tsan", "clang-tsan", parts.THREADED_TESTS)
-    if any(part.rafts for part in selected):
+        threaded = parts.THREADED_TESTS + (parts.THREADED_TESTS_OF_RELEASE if release else [])
+        steps += sanitizer_steps("tsan", "clang-tsan", threaded)
+    if release and any(part.rafts for part in selected):
         steps.insert(0, Step("history", ["tests/situations/releases.py", "--check"], is_gate=True))
     return steps + (release_steps(names) if release else [])
 
@@ -186,7 +186,7 @@ def release_steps(names: list[str]) -> list[Step]:
                                 "--strategy=TestRunner=sandboxed",
                                 f"--test_arg=-max_total_time={FUZZ_SECONDS}"))
     if "clang-tidy" in names:
-        # The step clang-tidy checks only the syntax of single files, and links nothing.
+        # Finds the missing includes that joined files hide.
         build = bazel("build", "clang", ["//tools/packaging:files"], "--define=joined=no")
         steps.append(Step("build of single files", build))
     return steps

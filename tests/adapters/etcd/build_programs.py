@@ -73,7 +73,8 @@ def build_debian(out: str, scratch: str, prefix: str) -> None:
     shutil.copytree(etcd.directory_of(etcd.snap), f"{scratch}/vet/src/{etcd.snap}")
     for package in (etcd.package, etcd.snap):
         etcd.copy_overlay(package, f"{scratch}/vet/src/{package}")
-    etcd.run("go", "vet", etcd.package, GOPATH=f"{scratch}/vet:/usr/share/gocode")
+    etcd.run("go", "vet", *toolchains.ETCD_BUILD_FLAGS, etcd.package,
+             GOPATH=f"{scratch}/vet:/usr/share/gocode")
     etcd.build(out, server)
     etcd.go("test", "-c", "-race", "-vet=off", "-o", f"{out}/transport_test", etcd.package)
     etcd.go("test", "-c", "-vet=off", "-o", f"{out}/integration_test",
