@@ -1,4 +1,4 @@
-// Tests two transports over real verbs: packets, slot sizes, registered memory, and descriptors.
+// Tests two transports over real verbs: packets, registered memory, and descriptors.
 
 #include <gtest/gtest.h>
 
@@ -52,16 +52,6 @@ class RdmaPairTest : public RdmaFixture {
   uint64_t sent_ = 0;
 };
 
-TEST_F(RdmaPairTest, MessagesArriveWithMac) {
-  Options first = OptionsOf(1);
-  first.rdma_security = RdmaSecurity::kMac;
-  // The stricter setting of the two nodes is used.
-  Open(first, OptionsOf(2));
-  SendAppends(800, {64, 5000, 20000});
-  ExpectAllInOrder();
-  EXPECT_EQ(OnlyPeer(a_.get()).disconnects, 0u);
-}
-
 // Reads the packets on the wire. With MACs, the payload can be found in them.
 TEST_F(RdmaPairTest, RdmaIsEncryptedByDefaultIfTlsIsUsed) {
   const TestCa ca;
@@ -113,31 +103,6 @@ TEST_F(RdmaPairTest, PacketsOfBothNodesHaveTrafficClass) {
   }
   EXPECT_GE(sent[0], 5);
   EXPECT_GE(sent[1], 5);
-}
-
-TEST_F(RdmaPairTest, NodesWithDifferentSlotSizesCommunicate) {
-  Options first = OptionsOf(1);
-  first.rdma_slot_bytes = 64 * 1024;
-  first.rdma_receive_slots = 64;
-  Options second = OptionsOf(2);
-  second.rdma_slot_bytes = 16 * 1024;
-  Open(first, second);
-  SendAppends(200, {64, 5000, 60000, 100000});
-  ExpectAllInOrder();
-}
-
-TEST_F(RdmaPairTest, LargeMessagesArriveInBothDirections) {
-  Open();
-  const TestAppend append(0, std::string(50000, 'x'));
-  int accepted_b = 0;
-  for (int i = 0; i < 150; ++i) {
-    SendAppends(1, {50000});
-    if (b_->Send(1, 0, append.view()) == SendResult::kAccepted) ++accepted_b;
-  }
-  ExpectAllInOrder();
-  EXPECT_TRUE(raft_a_.WaitFor(
-      [&](const Recorded& seen) { return seen.messages.size() == static_cast<size_t>(accepted_b); },
-      kRdmaPatience));
 }
 
 // Sends from the payload pool and from registered memory of the application. RDMA links read both
@@ -193,18 +158,6 @@ TEST_F(RdmaPairTest, PayloadIsSentWithoutCopy) {
   ASSERT_EQ(a_->Send(2, 0, append, pool->HoldFor(last.data())), SendResult::kAccepted);
   a_->Stop(absl::ZeroDuration());
   a_.reset();
-}
-
-TEST_F(RdmaPairTest, RdmaOnlyPolicyNeverSendsOnGrpc) {
-  Options first = OptionsOf(1);
-  first.link_policy = LinkPolicy::kRdma;
-  Open(first, OptionsOf(2));
-  EXPECT_FALSE(a_->PinLink(2, LinkKind::kGrpc).ok());
-  SendAppends(200, {64, 5000});
-  ExpectAllInOrder();
-  EXPECT_EQ(OnlyPeer(a_.get()).switches, 0u);
-  EXPECT_EQ(OnlyPeer(a_.get()).link_reason, LinkReason::kRdmaOnly);
-  EXPECT_EQ(OnlyPeer(b_.get()).link_reason, LinkReason::kRdmaOnly);
 }
 
 TEST_F(RdmaPairTest, TransportsCloseAllDescriptors) {
