@@ -77,6 +77,9 @@ class ArgumentsTest(unittest.TestCase):
             self.assertIn("//tests/integration:threads_card_test", command)
             self.assertEqual(release, "//tests/transport/node/..." in command)
 
+    def test_release_has_all_checks_for_undefined_behavior(self):
+        self.assertIn("--config=asan-ubsan", steps.steps_of(parts.named(["asan"]), True)[1].command)
+
     def test_unit_tests_leave_the_optimized_build_only_if_asan_runs_them(self):
         self.assertNotIn("optimized", steps.optimized_tags(parts.named(["core", "tsan"]), False))
         self.assertIn("optimized", steps.optimized_tags(parts.named(["core", "asan"]), False))

@@ -96,7 +96,7 @@ PARTS = (
          without=(_CODE_BLOCKS_TEST,), compiles=True),
     Part("rdma", "RDMA links in a virtual machine", _below("tests/rdma_vm")),
     Part("asan", "the C++ tests with AddressSanitizer and UndefinedBehaviorSanitizer"),
-    Part("tsan", "the C++ tests that use threads, with ThreadSanitizer"),
+    Part("tsan", "nodes on both links and the C interface, with ThreadSanitizer"),
     Part("clang-tidy", "all C++ with clang-tidy and the thread annotations"),
     Part("lint", "what needs no build: formats, linters, types, rules, generated pages and scripts",
          (*_below("tests/tidy"), "//tests/tools:all", _CODE_BLOCKS_TEST)),
@@ -123,8 +123,10 @@ def patterns_of(parts: list[Part]) -> list[str]:
 # call, and the C interface.
 THREADED_TESTS = [
     "//tests/adapters/c:c_content_test", "//tests/adapters/c:c_turn_test",
-    *(f"//tests/integration:{name}{link}_test" for link in ("", "_card") for name in (
-        "admin", "api_program", "life_cycle", "promises", "threads", "tls_reload")),
+    "//tests/integration:api_program_test", "//tests/integration:threads_test",
+    # Nodes on the card have gRPC links too. AddressSanitizer skips some cases of admin_http.
+    *(f"//tests/integration:{name}_card_test" for name in (
+        "admin", "admin_http", "api_program", "life_cycle", "promises", "threads", "tls_reload")),
 ]
 # Those that a release adds. Tests with a single thread cannot have data races.
 THREADED_TESTS_OF_RELEASE = [

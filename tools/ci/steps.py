@@ -168,7 +168,7 @@ def steps_of(selected: list[parts.Part], release: bool = False) -> list[Step]:
         # Runs alone, because its two machines need two cores and have real timers.
         steps.append(Step("rdma", ["tools/vm/checks.py", "--config=opt"], Kind.RDMA_VM))
     if "asan" in names:
-        steps += sanitizer_steps("asan", "asan-ubsan", ["//tests/..."])
+        steps += sanitizer_steps("asan", "asan-ubsan" if release else "asan-quick", ["//tests/..."])
     if "tsan" in names:
         threaded = parts.THREADED_TESTS + (parts.THREADED_TESTS_OF_RELEASE if release else [])
         steps += sanitizer_steps("tsan", "clang-tsan", threaded)
@@ -187,6 +187,7 @@ def release_steps(names: list[str]) -> list[Step]:
                                 f"--test_arg=-max_total_time={FUZZ_SECONDS}"))
     if "clang-tidy" in names:
         # Finds the missing includes that joined files hide.
-        build = bazel("build", "clang", ["//tools/packaging:files"], "--define=joined=no")
+        build = bazel("build", "clang", ["//tools/packaging:files", "//tools/streamdump"],
+                      "--define=joined=no")
         steps.append(Step("build of single files", build))
     return steps

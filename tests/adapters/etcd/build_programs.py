@@ -1,6 +1,7 @@
 """Checks the adapter, and builds Debian's etcd over Hawser.
 
-For the directory newest_programs, builds the newest supported etcd instead.
+For the directory thorough_programs, builds etcd's own tests and the adapter's with the race
+detector instead. For newest_programs, builds the newest supported etcd.
 """
 
 import glob
@@ -16,6 +17,9 @@ import toolchains  # noqa: E402
 from builds import NEWEST_ETCD, Build, make_etcd_module  # noqa: E402
 
 DEBIAN = "/usr/share/gocode/src/go.etcd.io/etcd"
+# The directories of etcd 3.5 are modules.
+MODULES = os.path.exists(f"{DEBIAN}/server/main.go")
+DEBIAN_SERVER = "go.etcd.io/etcd/server" if MODULES else "go.etcd.io/etcd"
 GO_TESTS = sorted(glob.glob(os.path.abspath("tests/adapters/etcd/*_test.go")))
 PUTS = os.path.abspath("bench/etcd/puts.go")
 
@@ -62,24 +66,31 @@ class Etcd:
         self.run("go", "build", *toolchains.ETCD_BUILD_FLAGS, "-o", f"{out}/official", main)
 
 
-def build_debian(out: str, scratch: str, prefix: str) -> None:
+def debian_etcd(scratch: str, prefix: str) -> Etcd:
     if not os.path.isdir(DEBIAN):
         sys.exit("not installed: golang-etcd-server-dev (tools/setup --tests)")
-    # The directories of etcd 3.5 are modules.
-    modules = os.path.exists(f"{DEBIAN}/server/main.go")
-    server = "go.etcd.io/etcd/server" if modules else "go.etcd.io/etcd"
-    etcd = Etcd(server, scratch, toolchains.etcd_environment(prefix))
+    etcd = Etcd(DEBIAN_SERVER, scratch, toolchains.etcd_environment(prefix))
     etcd.write_overlay(*GO_TESTS)
+    return etcd
+
+
+def build_debian(out: str, scratch: str, prefix: str) -> None:
+    etcd = debian_etcd(scratch, prefix)
     shutil.copytree(etcd.directory_of(etcd.snap), f"{scratch}/vet/src/{etcd.snap}")
     for package in (etcd.package, etcd.snap):
         etcd.copy_overlay(package, f"{scratch}/vet/src/{package}")
     etcd.run("go", "vet", *toolchains.ETCD_BUILD_FLAGS, etcd.package,
              GOPATH=f"{scratch}/vet:/usr/share/gocode")
-    etcd.build(out, server)
+    etcd.build(out, DEBIAN_SERVER)
+    etcd.go("test", "-c", "-vet=off", "-o", f"{out}/transport_test", etcd.package)
+    Build(Path.cwd(), Path(out), Path(prefix)).build_member("etcd")
+
+
+def build_thorough(out: str, scratch: str, prefix: str) -> None:
+    etcd = debian_etcd(scratch, prefix)
     etcd.go("test", "-c", "-race", "-vet=off", "-o", f"{out}/transport_test", etcd.package)
     etcd.go("test", "-c", "-vet=off", "-o", f"{out}/integration_test",
-            f"go.etcd.io/etcd/{'tests/' if modules else ''}integration")
-    Build(Path.cwd(), Path(out), Path(prefix)).build_member("etcd")
+            f"go.etcd.io/etcd/{'tests/' if MODULES else ''}integration")
 
 
 def build_newest(out: str, directory: str, prefix: str) -> None:
@@ -97,5 +108,7 @@ if __name__ == "__main__":
     with installed.temporary_installation() as (temporary, installation):
         if os.path.basename(sys.argv[1]) == "newest_programs":
             build_newest(sys.argv[1], f"{temporary}/newest", installation)
+        elif os.path.basename(sys.argv[1]) == "thorough_programs":
+            build_thorough(sys.argv[1], temporary, installation)
         else:
             build_debian(sys.argv[1], temporary, installation)

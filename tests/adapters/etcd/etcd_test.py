@@ -1,8 +1,8 @@
 """Tests the adapter and injects faults, with Debian's etcd and with the newest supported one.
 
-Also runs a selection of the integration tests of Debian's etcd that covers members, leaders,
-partitions, snapshots and TLS. With the environment variable HAWSER_ETCD_TESTS=all, runs all of
-them, which takes about 10 minutes.
+ThoroughEtcdTest runs a selection of the integration tests of Debian's etcd that covers members,
+leaders, partitions, snapshots and TLS. With the environment variable HAWSER_ETCD_TESTS=all, it runs
+all of them, which takes about 10 minutes.
 """
 
 import base64
@@ -67,8 +67,8 @@ def write_until_healthy(members, number):
         time.sleep(0.05)
 
 
-class NewestEtcdTest(unittest.TestCase):
-    programs = os.path.abspath("tests/adapters/etcd/newest_programs")
+class Installation(unittest.TestCase):
+    programs: str
 
     @classmethod
     def setUpClass(cls):
@@ -78,6 +78,10 @@ class NewestEtcdTest(unittest.TestCase):
         cls.environment = {**toolchains.environment_for(cls.prefix),
                            "HAWSER_SELF_CHECK": "1"}
         cls.server = f"{cls.programs}/server"
+
+
+class NewestEtcdTest(Installation):
+    programs = os.path.abspath("tests/adapters/etcd/newest_programs")
 
     def test_no_acknowledged_write_is_lost(self):
         """Kills, freezes, restarts and replaces members while 16 clients write."""
@@ -153,8 +157,7 @@ class NewestEtcdTest(unittest.TestCase):
                     process.kill()
 
 
-class DebianEtcdTest(NewestEtcdTest):
-    programs = PROGRAMS
+class WithGoTests(Installation):
 
     def test_adapter(self) -> None:
         """Runs the Go files of this directory, which need the types of 3.4 or 3.5."""
@@ -166,8 +169,16 @@ class DebianEtcdTest(NewestEtcdTest):
                                env=self.environment, cwd=self.scratch)
         self.assertEqual(tests, output.count("--- PASS"), output)
 
+
+class DebianEtcdTest(NewestEtcdTest, WithGoTests):
+    programs = PROGRAMS
+
+
+class ThoroughEtcdTest(WithGoTests):
+    programs = os.path.abspath("tests/adapters/etcd/thorough_programs")
+
     def test_integration_tests_of_etcd(self):
-        program = f"{PROGRAMS}/integration_test"
+        program = f"{self.programs}/integration_test"
         # The tests use files by their paths relative to the directory of their source.
         shutil.copytree(os.path.join(ETCD, INTEGRATION), os.path.join(self.scratch, INTEGRATION))
         if MODULES:
