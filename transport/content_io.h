@@ -7,11 +7,13 @@
 //
 //   std::unique_ptr<ContentWriter> OnSnapshot(NodeId, GroupId, const MessageView& snap) override {
 //     // `snap` ends with this call, so the callback gets copies of its fields.
-//     auto finished = [this, index = snap.index, term = snap.log_term](ContentWriter::Done done) {
-//       // This runs on the executor. The Raft's thread installs the file, and then calls `done`.
-//       inbox_.PushSnapshot(path, index, term, std::move(done));
+//     auto finished = [this, index = snap.index, log_term = snap.log_term](
+//                         ContentWriter::Done done) {
+//       // This runs on the executor. If the snapshot is still needed, the Raft's thread renames
+//       // the file and installs it. It then responds to its leader, and calls `done`.
+//       inbox_.PushSnapshot(incoming_path, index, log_term, std::move(done));
 //     };
-//     return hawser::WriteFile(path, executor, finished);
+//     return hawser::WriteFile(incoming_path, executor, finished);
 //   }
 
 #include <cstddef>
@@ -63,6 +65,9 @@ std::unique_ptr<ContentReader> ReadDescriptor(int fd, CallExecutor executor,
 // Returns a writer that creates or replaces a file. When the content is complete, the file is
 // synchronized with the disk and appears at `path`. Then the writer calls `finished`, if there is
 // one. All work is done on `executor`, or on a thread of the writer if that is empty.
+//
+// The earlier file is gone before `finished` can refuse the new one. `path` must therefore not be
+// the Raft's current snapshot: rename the file when the Raft installs it.
 //
 // Until then, the data is in a file whose name begins with `path` + ".partial". What a process has
 // left that died is removed when the next writer of `path` begins.

@@ -23,6 +23,7 @@ bool IsWithin(absl::Span<const char> arena, const void* memory) {
 struct alignas(64) PayloadPool::Header {
   PayloadPool* pool;
   int size_class;
+  bool is_allocated = false;
 
   char* buffer() { return reinterpret_cast<char*>(this + 1); }
   static Header* Of(char* buffer) { return reinterpret_cast<Header*>(buffer) - 1; }
@@ -30,7 +31,7 @@ struct alignas(64) PayloadPool::Header {
 
 PayloadPool::~PayloadPool() {
   MutexLock lock(&mu_);
-  HAWSER_CHECK(outstanding_ == 0);
+  HAWSER_CHECK(outstanding_ == 0 && "free the pool's buffers before the Transport is destroyed");
   for (auto& list : free_) {
     for (Header* header : list) {
       if (!InArena(header)) std::free(header);
@@ -91,6 +92,7 @@ absl::Span<char> PayloadPool::Allocate(size_t bytes) {
   }
   Header* const header = free.back();
   free.pop_back();
+  header->is_allocated = true;
   ++outstanding_;
   return {header->buffer(), buffer_bytes};
 }
@@ -99,6 +101,9 @@ void PayloadPool::Free(char* buffer) {
   Header* header = Header::Of(buffer);
   HAWSER_CHECK(header->pool == this);
   MutexLock lock(&mu_);
+  // The pool would otherwise give this buffer to two later callers.
+  HAWSER_CHECK(header->is_allocated && "a buffer was freed twice; use HoldFor for only one Send");
+  header->is_allocated = false;
   --outstanding_;
   std::vector<Header*>& free = free_[header->size_class];
   const size_t place = InArena(header) ? free.size() : FreeOutside(header->size_class);

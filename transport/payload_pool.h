@@ -35,14 +35,17 @@ class PayloadPool {
   // kBufferBytesMax, or if there is no memory.
   absl::Span<char> Allocate(size_t bytes);
 
-  // Frees a buffer. `buffer` is the start of a span that Allocate has returned.
+  // Frees a buffer. `buffer` is the start of a span that Allocate has returned. Aborts if the
+  // buffer is already free.
   void Free(char* buffer);
 
   // Allocates `bytes` bytes of contiguous memory, from which buffers are taken first, and returns
   // it. Returns an empty span if there is no memory. Can be called once, before Allocate.
   absl::Span<char> MakeArena(size_t bytes);
 
-  // Returns a Hold that frees `buffer`. With it, the buffer is freed when the message was sent.
+  // Returns a Hold that frees `buffer` when its message was sent, so only one accepted Send may get
+  // such a Hold. A buffer that goes to several peers, or that the log keeps, needs Holds that count
+  // its references, the last of which calls Free.
   Hold HoldFor(char* buffer);
 
  private:

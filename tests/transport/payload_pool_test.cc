@@ -139,6 +139,16 @@ TEST(PayloadPoolDeathTest, DestroyingPoolBeforeItsBuffersAborts) {
       "outstanding_ == 0");
 }
 
+TEST(PayloadPoolDeathTest, SecondHoldOfOneBufferAbortsWhenItIsReleased) {
+  PayloadPool pool;
+  char* const buffer = pool.Allocate(1).data();
+  const Hold first = pool.HoldFor(buffer);
+  const Hold second = pool.HoldFor(buffer);
+  first.release(first.argument);
+  EXPECT_DEATH(second.release(second.argument), "freed twice");
+  EXPECT_DEATH(pool.Free(buffer), "freed twice");
+}
+
 TEST(PayloadPoolDeathTest, BufferOfAnotherPoolAborts) {
   PayloadPool mine;
   PayloadPool other;
