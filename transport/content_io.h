@@ -67,7 +67,7 @@ std::unique_ptr<ContentReader> ReadDescriptor(int fd, CallExecutor executor,
 // one. All work is done on `executor`, or on a thread of the writer if that is empty.
 //
 // The earlier file is gone before `finished` can refuse the new one. `path` must therefore not be
-// the Raft's current snapshot: rename the file when the Raft installs it.
+// the Raft's current snapshot: to install the file, rename it and synchronize its directory.
 //
 // Until then, the data is in a file whose name begins with `path` + ".partial". What a process has
 // left that died is removed when the next writer of `path` begins.

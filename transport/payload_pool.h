@@ -36,7 +36,7 @@ class PayloadPool {
   absl::Span<char> Allocate(size_t bytes);
 
   // Frees a buffer. `buffer` is the start of a span that Allocate has returned. Aborts if the
-  // buffer is already free.
+  // buffer is free, which cannot be detected once it has been allocated again.
   void Free(char* buffer);
 
   // Allocates `bytes` bytes of contiguous memory, from which buffers are taken first, and returns

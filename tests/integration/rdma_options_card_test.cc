@@ -46,6 +46,7 @@ TEST_P(RdmaOptionsTest, MessagesArriveIfOnlyOneNodeAsksForMacs) {
 }
 
 TEST_P(RdmaOptionsTest, NodesWithDifferentSlotSizesCommunicate) {
+  a_.options.rdma_security = b_.options.rdma_security = RdmaSecurity::kTrustFabric;
   a_.options.rdma_slot_bytes = 64 * 1024;
   a_.options.rdma_receive_slots = 64;
   b_.options.rdma_slot_bytes = 16 * 1024;
