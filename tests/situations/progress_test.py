@@ -190,9 +190,23 @@ class ExcusesTest(unittest.TestCase):
             watcher, ended = Watcher(mock.MagicMock(), Commands(), 1), mock.Mock()
             self.addCleanup(watcher.close)
             ended.process.popen.poll.return_value = code
+            ended.log.read_bytes.return_value = b"{}\npanic: index out of range\n"
             watcher.may_fail.add(ended.process)
             watcher.check_exit(ended)
             self.assertEqual(code != 1, isinstance(watcher.failure, Crashed), code)
+
+    def test_etcds_panic_for_a_snapshot_is_permitted_only_with_a_failing_disk(self) -> None:
+        panic = b"{}\npanic: failed to save snapshot\n\ngoroutine 1\n"
+        for log, may_fail, is_crash in ((panic, True, False), (panic, False, True),
+                                        (panic + b"{}\npanic: nil map\n", True, True)):
+            watcher, ended = Watcher(mock.MagicMock(), Commands(), 1), mock.Mock()
+            self.addCleanup(watcher.close)
+            ended.process.popen.poll.return_value = 2
+            ended.log.read_bytes.return_value = log
+            if may_fail:
+                watcher.may_fail.add(ended.process)
+            watcher.check_exit(ended)
+            self.assertEqual(is_crash, isinstance(watcher.failure, Crashed), (log, may_fail))
 
     def test_longer_outage_stretches_no_other_limit(self) -> None:
         with (mock.patch("sys.argv", ["soak", "--outage-s=40"]), mock.patch("waiting.PATIENCE_S"),

@@ -17,8 +17,18 @@ STATUS_PAUSE_S = 0.2
 CLOSE_S = 3
 # A member that stops because of its disk has this code. A panic or an abort in Go has 2.
 DISK_EXIT_CODE = 1
+PANIC_EXIT_CODE = 2
+# etcd itself stops in this way if it cannot write a snapshot.
+DISK_PANIC = b"\npanic: failed to save snapshot\n"
 # A failure that can be excused must not hide a later one of these types.
 GRAVER = {Stalled: (Crashed, Broken), Crashed: (Broken,)}
+
+
+def _last_panic_is_of_disk(member: Member) -> bool:
+    """True if the member's last process has ended with DISK_PANIC."""
+    _, panic, trace = member.log.read_bytes().rpartition(DISK_PANIC)
+    # A later process would have logged its start, as JSON.
+    return bool(panic) and b"\n{" not in trace
 
 
 class Watcher:
@@ -89,7 +99,10 @@ class Watcher:
         process = member.process
         code = process.popen.poll() if process else None
         if code is not None and member.process is process:
-            if process not in {0: self.may_exit, DISK_EXIT_CODE: self.may_fail}.get(code, ()):
+            allowed = {0: self.may_exit, DISK_EXIT_CODE: self.may_fail}
+            if code == PANIC_EXIT_CODE and _last_panic_is_of_disk(member):
+                allowed[code] = self.may_fail
+            if process not in allowed.get(code, ()):
                 self.fail(Crashed(f"{member} has crashed, with the exit code {code}"))
 
     def look_last(self) -> None:
