@@ -69,8 +69,8 @@ std::unique_ptr<ContentReader> ReadDescriptor(int fd, CallExecutor executor,
 // The earlier file is gone before `finished` can refuse the new one. `path` must therefore not be
 // the Raft's current snapshot: to install the file, rename it and synchronize its directory.
 //
-// Until then, the data is in a file whose name begins with `path` + ".partial". What a process has
-// left that died is removed when the next writer of `path` begins.
+// Incomplete content is in a file whose name begins with `path` + ".partial". If a process has died
+// and left such a file, the next writer of `path` removes it.
 //
 // Several writers of a process can use the same path. They replace the file in the order in which
 // their content was complete, and each waits until `finished` of the one before has returned and
