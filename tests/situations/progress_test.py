@@ -196,9 +196,14 @@ class ExcusesTest(unittest.TestCase):
             self.assertEqual(code != 1, isinstance(watcher.failure, Crashed), code)
 
     def test_etcds_panic_for_a_snapshot_is_permitted_only_with_a_failing_disk(self) -> None:
-        panic = b"{}\npanic: failed to save snapshot\n\ngoroutine 1\n"
+        panic = (b'{"msg":"failed to save snapshot","error":"write 1.snap: file too large"}\n'
+                 b"panic: failed to save snapshot\n\ngoroutine 1\n")
+        other_cause = panic.replace(b"file too large", b"too many open files")
         for log, may_fail, is_crash in ((panic, True, False), (panic, False, True),
-                                        (panic + b"{}\npanic: nil map\n", True, True)):
+                                        (panic + b"{}\n", True, False), (other_cause, True, True),
+                                        (panic + other_cause, True, True),
+                                        (panic + b"SIGABRT: abort\n", True, True),
+                                        (panic + b"panic: nil map\n", True, True)):
             watcher, ended = Watcher(mock.MagicMock(), Commands(), 1), mock.Mock()
             self.addCleanup(watcher.close)
             ended.process.popen.poll.return_value = 2

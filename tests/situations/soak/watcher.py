@@ -1,5 +1,6 @@
 """Looks at the members all the time, because a restart or a snapshot can erase a wrong history."""
 
+import re
 import threading
 import time
 from contextlib import suppress
@@ -18,17 +19,19 @@ CLOSE_S = 3
 # A member that stops because of its disk has this code. A panic or an abort in Go has 2.
 DISK_EXIT_CODE = 1
 PANIC_EXIT_CODE = 2
-# etcd itself stops in this way if it cannot write a snapshot.
-DISK_PANIC = b"\npanic: failed to save snapshot\n"
+# If etcd cannot write its own snapshot, it logs the cause, and then panics without it.
+SNAPSHOT_ERROR = re.compile(rb'"msg":"failed to save snapshot","error":"[^"]*'
+                            rb'(?:no space left on device|file too large)"')
+DISK_PANIC = b"panic: failed to save snapshot"
+CRASH = re.compile(rb"^(?:panic: |fatal error: |SIG[A-Z]+: ).*", re.MULTILINE)
 # A failure that can be excused must not hide a later one of these types.
 GRAVER = {Stalled: (Crashed, Broken), Crashed: (Broken,)}
 
 
 def _last_panic_is_of_disk(member: Member) -> bool:
-    """True if the member's last process has ended with DISK_PANIC."""
-    _, panic, trace = member.log.read_bytes().rpartition(DISK_PANIC)
-    # A later process would have logged its start, as JSON.
-    return bool(panic) and b"\n{" not in trace
+    """True if DISK_PANIC is the only crash since the last SNAPSHOT_ERROR."""
+    *earlier, rest = SNAPSHOT_ERROR.split(member.log.read_bytes())
+    return bool(earlier) and CRASH.findall(rest) == [DISK_PANIC]
 
 
 class Watcher:
@@ -49,7 +52,7 @@ class Watcher:
         self.ending = threading.Event()  # Is set at a failure, too.
         self.removal = threading.Event()  # Is set before the first member is removed.
         self.may_exit: set[Process] = set()
-        self.may_fail: set[Process] = set()  # These can end with DISK_EXIT_CODE.
+        self.may_fail: set[Process] = set()  # These can end with DISK_EXIT_CODE or DISK_PANIC.
         self._cluster = cluster
         self._commands = commands
         self._history_pause_s = history_pause_s
