@@ -9,7 +9,7 @@
 #include "base/check.h"
 
 #ifdef __has_feature
-#if __has_feature(undefined_behavior_sanitizer)
+#if __has_feature(undefined_behavior_sanitizer) && !defined(HAWSER_NO_VPTR_CHECK)
 #define HAWSER_SANITIZER_NEEDS_DESCRIPTORS
 #endif
 #endif

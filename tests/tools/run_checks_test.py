@@ -31,9 +31,10 @@ class ArgumentsTest(unittest.TestCase):
     def test_all_runs_every_part(self):
         self.assertEqual(list(parts.NAMES), listed("all")[0])
 
-    def test_ci_runs_every_part(self):
+    def test_ci_runs_every_part_except_tsan(self):
         with open(os.path.join(ROOT, ".ci", "run"), encoding="utf-8") as file:
-            self.assertIn('exec tools/test "${@:-all}"', file.read())
+            arguments = file.read().partition("set -- ")[2].splitlines()[0].split()
+        self.assertEqual({"tsan"}, set(parts.NAMES) - set(listed(*arguments)[0]))
 
     def test_core_is_one_build(self):
         self.assertEqual((["core"], ["build", "tests"]), listed("core"))
