@@ -82,8 +82,8 @@ def one_client(read: Read) -> str:
         f"C-Raft commits about {min(lowest, c_raft.low):.0f} to {max(highest, c_raft.high):.0f} "
         f"times as fast, depending on the machine.\n{_verdicts(over_rdma)}.\n"
         f"With one client over gRPC, {_verdicts(over_grpc)}.\n"
-        f"A bare replication loop commits on the card in {commit_us} µs with the option "
-        "`spin_us=200`.\n")
+        f"Without a Raft library, a commit on the emulated card takes {commit_us} µs if the nodes "
+        "poll all the time (`spin_us=200`).\n")
 
 
 def many_clients(read: Read) -> str:
@@ -94,8 +94,8 @@ def many_clients(read: Read) -> str:
     return (
         f"**Batching helps C-Raft with 64 clients.** It commits {_span(grpc)} times as fast over "
         f"gRPC and {_span(rdma)} over RDMA, so that gain is not RDMA's.\n"
-        "On either link, the other Rafts reach "
-        f"{_span(*over_rdma.values(), *over_grpc.values())}.\n")
+        "On either link, the other Rafts commit "
+        f"{_span(*over_rdma.values(), *over_grpc.values())} times as fast.\n")
 
 
 def _factor(read: Read, name: str, baseline: str, verdict: str) -> Gain:
