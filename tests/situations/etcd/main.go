@@ -39,6 +39,7 @@ const (
 var (
 	errNotStarted = errors.New("etcd has not started")
 	errNotLeader  = errors.New("the member does not lead")
+	errStopped    = errors.New("etcd has stopped")
 )
 
 // forwardsWrites is true if a follower with a durable log takes writes.
@@ -50,6 +51,16 @@ type running struct {
 }
 
 func (r *running) leads() bool { return r.Server.Leader() == r.id() }
+
+// hasStopped is also true for a removed member, which closes its database by itself.
+func (r *running) hasStopped() bool {
+	select {
+	case <-r.Server.StopNotify():
+		return true
+	default:
+		return false
+	}
+}
 
 type server struct {
 	lease     lease
@@ -183,6 +194,9 @@ func (s *server) local(prefix string) (numbers []uint64, err error) {
 	s.stopping.RLock()
 	defer s.stopping.RUnlock()
 	err = s.call(func(ctx context.Context, etcd *running) error {
+		if etcd.hasStopped() {
+			return errStopped
+		}
 		response, err := etcd.client.Get(ctx, prefix, clientv3.WithPrefix(),
 			clientv3.WithSerializable(),
 			clientv3.WithSort(clientv3.SortByModRevision, clientv3.SortAscend))
