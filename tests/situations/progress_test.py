@@ -202,6 +202,8 @@ class ExcusesTest(unittest.TestCase):
         for log, may_fail, is_crash in ((panic, True, False), (panic, False, True),
                                         (panic + b"{}\n", True, False), (other_cause, True, True),
                                         (panic + other_cause, True, True),
+                                        (panic + b"\tpanic: nil map\n", True, True),
+                                        (panic + b'{"msg":"starting an etcd server"}', True, True),
                                         (panic + b"SIGABRT: abort\n", True, True),
                                         (panic + b"panic: nil map\n", True, True)):
             watcher, ended = Watcher(mock.MagicMock(), Commands(), 1), mock.Mock()

@@ -23,15 +23,16 @@ PANIC_EXIT_CODE = 2
 SNAPSHOT_ERROR = re.compile(rb'"msg":"failed to save snapshot","error":"[^"]*'
                             rb'(?:no space left on device|file too large)"')
 DISK_PANIC = b"panic: failed to save snapshot"
-CRASH = re.compile(rb"^(?:panic: |fatal error: |SIG[A-Z]+: ).*", re.MULTILINE)
+CRASH = re.compile(rb"^(?:\t?panic: |fatal error: |SIG[A-Z]+: ).*", re.MULTILINE)
+START = b'"msg":"starting an etcd server"'
 # A failure that can be excused must not hide a later one of these types.
 GRAVER = {Stalled: (Crashed, Broken), Crashed: (Broken,)}
 
 
 def _last_panic_is_of_disk(member: Member) -> bool:
-    """True if DISK_PANIC is the only crash since the last SNAPSHOT_ERROR."""
+    """True if DISK_PANIC is the only crash since a SNAPSHOT_ERROR of the last process."""
     *earlier, rest = SNAPSHOT_ERROR.split(member.log.read_bytes())
-    return bool(earlier) and CRASH.findall(rest) == [DISK_PANIC]
+    return bool(earlier) and START not in rest and CRASH.findall(rest) == [DISK_PANIC]
 
 
 class Watcher:
