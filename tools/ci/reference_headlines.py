@@ -83,7 +83,7 @@ def one_client(read: Read) -> str:
         f"times as fast, depending on the machine.\n{_verdicts(over_rdma)}.\n"
         f"With one client over gRPC, {_verdicts(over_grpc)}.\n"
         f"Without a Raft library, a commit on the emulated card takes {commit_us} µs if the nodes "
-        "poll all the time (`spin_us=200`).\n")
+        "poll instead of sleeping (`spin_us=200`).\n")
 
 
 def many_clients(read: Read) -> str:
