@@ -109,6 +109,12 @@ class ReadCasesTest(unittest.TestCase):
         self.target("//t:a", built=False)
         self.assertEqual(["failed"], self.outcomes())
 
+    def test_target_that_was_interrupted_while_it_ran_is_failure(self):
+        self.target("//t:a")
+        for kind in ("testResult", "testSummary"):
+            self.events.append({"id": {kind: {"label": "//t:a"}}, "aborted": {}})
+        self.assertEqual(["failed"], self.outcomes())
+
     def test_target_excluded_by_filter_is_not_counted(self):
         self.target("//t:a")
         self.assertEqual([], self.outcomes())

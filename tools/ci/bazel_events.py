@@ -93,7 +93,7 @@ def _result_files(events, label):
         if not result or result["label"] != label:
             continue
         key = (result.get("run", 1), result.get("shard", 1))
-        for output in event["testResult"].get("testActionOutput", []):
+        for output in event.get("testResult", {}).get("testActionOutput", []):
             if output["name"] == "test.xml":
                 attempt = result.get("attempt", 1)
                 if key not in files or files[key][0] <= attempt:
