@@ -144,9 +144,19 @@ class ReferencesTest(unittest.TestCase):
         self.assertRegex(readme_with("etcd", "1 client", "RDMA", "0.2 (0.11 to 0.30)"),
                          r"etcd(, \S+| and \S+)* commits? 0\.11 to 0\.")
 
-    def test_range_of_c_raft_encloses_the_stored_one(self) -> None:
-        self.assertIn("C-Raft commits about 3 to 9 times",
-                      readme_with("libraft", "1 client", "RDMA", "8.0 (7.00 to 9.00)"))
+    def test_ratio_within_the_range_of_the_control_is_not_resolved(self) -> None:
+        for control, expected in (("0.85 to 1.20", "not resolved (0.80 to 0.95)"),
+                                  ("0.96 to 1.20", "0.80 to 0.95")):
+            self.assertIn(f"| NuRaft: 1 client | {expected} |", page_with(
+                "bench/RESULTS.md", "rates_nuraft", r"(?s)\| contest .*",
+                "| contest | transport | ratio (range) |\n|---|\n"
+                f"| 1 client | stock again | 1.00 ({control}) |\n"
+                "| 1 client | stock, tuned | 1.30 (1.30 to 1.30) |\n"
+                "| 1 client | gRPC | 1.10 (1.04 to 1.24) |\n"))
+
+    def test_range_of_c_raft_encloses_the_stored_ratio_but_not_its_noise(self) -> None:
+        self.assertIn("C-Raft commits about 3 to 8 times",
+                      readme_with("libraft", "1 client", "RDMA", "8.0 (4.00 to 16.00)"))
 
     def test_ratio_that_contradicts_the_readme_is_an_error(self) -> None:
         for clients, link, ratio in (("1 client", "RDMA", "1.2 (1.10 to 1.30)"),
@@ -163,10 +173,16 @@ class ReferencesTest(unittest.TestCase):
             return page_with("README.md", "first_table", r"(CPU us per entry, 256 in flight).*",
                              rf"\1 | 1 | 1 | plain TCP | {cells} |")
 
-        self.assertRegex(readme("8.0x worse | 7.0-9.0"), r"to 9\.00? times that of plain TCP")
-        for cells in ("3.0x better | 2.0-4.0", "not resolved | "):
-            with self.subTest(cells), self.assertRaisesRegex(ValueError, "contradict"):
-                readme(cells)
+        self.assertIn("up to 9.0 times that of plain TCP", readme("8.0x worse | 7.0-9.0"))
+        with self.assertRaisesRegex(ValueError, "contradict"):
+            readme("3.0x better | 2.0-4.0")
+        rows = r"(?s)\| CPU us per entry, 1 in flight.*256 in flight[^\n]*"
+        tie = "| CPU us per entry, 1 in flight | 1 | 1 | plain TCP | not resolved | |"
+        loss = "| CPU us per entry, 256 in flight | 1 | 1 | plain TCP | 2.5x worse | 2.0-3.0 |"
+        self.assertIn("up to 3.0 times",
+                      page_with("README.md", "first_table", rows, f"{tie}\n{loss}"))
+        with self.assertRaisesRegex(ValueError, "contradict"):
+            page_with("README.md", "first_table", rows, tie)
 
     def test_pages_name_the_kernel_and_the_polling_option(self) -> None:
         polling = re.findall(r'"rdma_spin_us_max": "(\d+)"',

@@ -7,7 +7,7 @@ contradicts its words.
 from typing import Sequence
 
 from reference_features import added_bytes
-from reference_rafts import RAFTS, Gain, gain, wait
+from reference_rafts import RAFTS, Gain, gain, needless_elections, wait
 from stored_results import FIRST, Read, caveat, find, first_cell, load, rounded, systems, whole
 
 # C-Raft's lowest and highest gain from RDMA with one client, in three runs on one processor model.
@@ -63,7 +63,7 @@ def _verdicts(gains: dict[str, Gain]) -> str:
 def machine(read: Read) -> str:
     results = [load(read, name) for name in (FIRST, "card", "codec", "waits_hashicorp",
                                              *(f"rates_{raft}" for raft in RAFTS))]
-    return (f"These results come from {systems(*results)}. Another machine can differ by half.\n"
+    return (f"These results come from {systems(*results)}. Other machines can differ widely.\n"
             + caveat(*results))
 
 
@@ -79,8 +79,9 @@ def one_client(read: Read) -> str:
     return (
         "**RDMA helps a single client.** On the emulated card with `rdma_spin_us_max=500`, which "
         "is not the default,\n"
-        f"C-Raft commits about {min(lowest, c_raft.low):.0f} to {max(highest, c_raft.high):.0f} "
-        f"times as fast, depending on the machine.\n{_verdicts(over_rdma)}.\n"
+        f"C-Raft commits about {min(lowest, c_raft.middle):.0f} to "
+        f"{max(highest, c_raft.middle):.0f} times as fast, depending on the machine.\n"
+        f"{_verdicts(over_rdma)}.\n"
         f"With one client over gRPC, {_verdicts(over_grpc)}.\n"
         f"Without a Raft library, a commit on the emulated card takes {commit_us} µs if the nodes "
         "poll instead of sleeping (`spin_us=200`).\n")
@@ -89,32 +90,32 @@ def one_client(read: Read) -> str:
 def many_clients(read: Read) -> str:
     over_rdma, over_grpc = (_gains(read, "64 clients", link) for link in ("RDMA", "gRPC"))
     rdma, grpc = over_rdma.pop("C-Raft"), over_grpc.pop("C-Raft")
-    _require(grpc.is_resolved and grpc.low > 1 and grpc.high >= _SHARE_WITHOUT_RDMA * rdma.high,
+    _require(grpc.is_resolved and grpc.low > 1 and grpc.middle >= _SHARE_WITHOUT_RDMA * rdma.middle,
              "C-Raft gains about as much over gRPC as over RDMA with 64 clients")
     return (
         f"**Batching helps C-Raft with 64 clients.** It commits {_span(grpc)} times as fast over "
         f"gRPC and {_span(rdma)} over RDMA, so that gain is not RDMA's.\n"
-        "On either link, the other Rafts commit "
-        f"{_span(*over_rdma.values(), *over_grpc.values())} times as fast.\n")
+        f"Over gRPC, {_verdicts(over_grpc)}.\nOver RDMA, {_verdicts(over_rdma)}.\n")
 
 
-def _factor(read: Read, name: str, baseline: str, verdict: str) -> Gain:
-    """Returns the factor by which Hawser is "better" or "worse" in a row of the first table."""
-    row = {(first_cell(row), row["which is"]): row
-           for row in load(read, FIRST).tables[0]}[name, baseline]
-    _require(row["Hawser is"].endswith(verdict), f"Hawser is {verdict} than {baseline} in {name}")
-    low, high = map(float, row["range"].split("-"))
-    return Gain(low, high, True)
+def _factors(read: Read, start: str, baseline: str, verdict: str) -> list[Gain]:
+    """Returns by how much Hawser is "better" or "worse" in resolved rows of the first table."""
+    rows = [row for row in load(read, FIRST).tables[0] if first_cell(row).startswith(start)
+            and row["which is"] == baseline and row["Hawser is"] != "not resolved"]
+    _require(bool(rows) and all(row["Hawser is"].endswith(verdict) for row in rows),
+             f"Hawser is {verdict} than {baseline} in {start}")
+    ranges = (map(float, row["range"].split("-")) for row in rows)
+    return [Gain(low, high, True) for low, high in ranges]
 
 
 def codec(read: Read) -> str:
     ours, etcd = added_bytes(read, "hawser"), added_bytes(read, "msgapp_v2")
     _require(ours < etcd, "the codec saves bytes")
-    rate = _factor(read, "entries per second on 100 Mbit/s", "etcd's formats", "better")
+    rate = _factors(read, "entries per second on 100 Mbit/s", "etcd's formats", "better")[0]
     return (
         f"**The codec helps on a slow network.** It adds {ours:g} bytes to an append of 64 bytes, "
         f"where etcd's format adds {etcd:g}.\n"
-        f"At 100 Mbit/s, Hawser sends {(rate.low + rate.high) / 2:.1f} times as many such "
+        f"At 100 Mbit/s, Hawser sends {rate.middle:.1f} times as many such "
         "appends. Larger ones gain less.\n")
 
 
@@ -125,17 +126,18 @@ def elections(read: Read) -> str:
         for fault in ("kill", "freeze") for variant in ("fast", "tuned"))
     _require(fast < tuned, "fast elections shorten the pause after a crash")
     return (
-        "**Fast elections help after a crash.** With the option `fast_election=direct`, "
-        f"hashicorp/raft's writes pause for {whole(fast)} ms in the median,\n"
-        f"against {whole(tuned)} ms over the stock transport with tuned timers. If the leader "
+        "**Fast elections help after a crash.** With `fast_election=direct`, which "
+        "[needs a network without proxies](docs/elections.md#assumptions),\n"
+        f"hashicorp/raft's writes pause for {whole(fast)} ms in the median, "
+        f"against {whole(tuned)} ms over the stock transport with tuned timers.\nIf the leader "
         f"freezes instead, they pause for {whole(fast_frozen)} ms, against "
-        f"{whole(tuned_frozen)} ms.\n")
+        f"{whole(tuned_frozen)} ms.\nWith the tuned timers, {needless_elections(result, 'tuned')} "
+        f"brief outages cause a needless election, against {needless_elections(result, 'fast')}.\n")
 
 
 def cost(read: Read) -> str:
-    factors = (_factor(read, f"CPU us per entry, {depth} in flight", "plain TCP", "worse")
-               for depth in (1, 256))
-    return (f"**The cost is CPU time.** Over gRPC, a small entry needs {_span(*factors)} times "
+    highest = max(each.high for each in _factors(read, "CPU us per entry", "plain TCP", "worse"))
+    return (f"**The cost is CPU time.** Over gRPC, a small entry needs up to {highest:.1f} times "
             "that of plain TCP.\n")
 
 

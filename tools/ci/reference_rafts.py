@@ -1,5 +1,6 @@
 """Makes the tables of the five Rafts in bench/RESULTS.md from stored results."""
 
+import math
 import re
 from collections import Counter
 from typing import Callable, Iterable, NamedTuple, Sequence
@@ -20,6 +21,10 @@ class Gain(NamedTuple):
     low: float
     high: float
     is_resolved: bool
+
+    @property
+    def middle(self) -> float:
+        return math.sqrt(self.low * self.high)
 
 
 def _load_all(read: Read, kind: str, names: Iterable[str] = RAFTS) -> dict[str, Stored]:
@@ -51,14 +56,16 @@ def gain(rows: Iterable[Row], workload: str, link: str) -> Gain | None:
     """
     cells = {row["transport"]: row.get("ratio (range)", "")
              for row in rows if row["contest"] == workload}
-    ours, tuned = (re.search(r"([\d.]+) to ([\d.]+)", cell)
-                   for cell in (cells.get(link, ""), cells.get("stock, tuned", "1 to 1")))
+    ours, tuned, control = (re.search(r"([\d.]+) to ([\d.]+)", cell) for cell in (
+        cells.get(link, ""), cells.get("stock, tuned", "1 to 1"), cells.get("stock again", "")))
     if not ours or not tuned:
         return None
     low = round(float(ours[1]) / max(1, float(tuned[2])), 2)
     high = round(float(ours[2]) / max(1, float(tuned[1])), 2)
     # A rate within the noise of the untuned transport can still lose to the tuned one.
     is_noise = "not resolved" in cells[link] and not high < min(1, float(ours[2]))
+    if control and low <= float(control[2]) and float(control[1]) <= high:
+        is_noise = True
     return Gain(low, high, not is_noise and not low <= 1 <= high)
 
 
@@ -145,7 +152,7 @@ def wait(result: Stored, fault: str, variant: str) -> str:
     return row.get(f"{variant}: ms, median (maximum)", "")
 
 
-def _needless_elections(result: Stored, variant: str) -> str:
+def needless_elections(result: Stored, variant: str) -> str:
     return result.tables[1][0][f"{variant}: elections"].replace("/", " of ")
 
 
@@ -155,7 +162,7 @@ def waits(read: Read) -> str:
         ("Raft and transport", "wait after `kill -9`, ms", "after a freeze, ms",
          "brief outages that caused an election"),
         ([f"{raft}: {words}", wait(result, "kill", variant), wait(result, "freeze", variant),
-          _needless_elections(result, variant)]
+          needless_elections(result, variant)]
          for raft, result in results.items() for variant, words in _VARIANTS.items()
          if wait(result, "kill", variant))) + footer(*results.values())
 

@@ -81,8 +81,9 @@ def current_page(path: str, read: Read) -> str:
 
 
 def main() -> None:
-    for path in (*SECTIONS, *FILES):
-        page = current_page(path, read_source)
+    # If one page cannot be generated, none is written.
+    pages = {path: current_page(path, read_source) for path in (*SECTIONS, *FILES)}
+    for path, page in pages.items():
         if page != read_source(path):
             with open(os.path.join(ROOT, path), "w", encoding="utf-8") as file:
                 file.write(page)
