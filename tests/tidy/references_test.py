@@ -223,6 +223,7 @@ class ReferencesTest(unittest.TestCase):
             f"| 2 members, 1 client | RDMA | {cell} |\n")
             for cell in ("700 (600 to 800)", "not resolved (0.00 to 1.10)", "not resolved"))
         self.assertIn(">1,000</text>", resolved)
+        self.assertNotIn(">500</text>", resolved, "the labels of a long axis overlap")
         self.assertEqual(resolved.count("<circle"), unresolved.count("<circle") + 1)
         self.assertEqual(unresolved.count("linecap"), missing.count("linecap") + 1)
 

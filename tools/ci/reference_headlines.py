@@ -12,7 +12,7 @@ from stored_results import FIRST, Read, caveat, find, first_cell, load, rounded,
 
 # C-Raft's lowest and highest gain from RDMA with one client, in three runs on one processor model.
 _C_RAFT_SEEN = (3.2, 5.2)
-# A gain does not come from RDMA if gRPC reaches this share of RDMA's rate.
+# Most of a gain does not come from RDMA if gRPC reaches this share of RDMA's rate.
 _SHARE_WITHOUT_RDMA = 0.75
 
 
@@ -91,10 +91,10 @@ def many_clients(read: Read) -> str:
     over_rdma, over_grpc = (_gains(read, "64 clients", link) for link in ("RDMA", "gRPC"))
     rdma, grpc = over_rdma.pop("C-Raft"), over_grpc.pop("C-Raft")
     _require(grpc.is_resolved and grpc.low > 1 and grpc.middle >= _SHARE_WITHOUT_RDMA * rdma.middle,
-             "C-Raft gains about as much over gRPC as over RDMA with 64 clients")
+             "C-Raft has most of its gain with 64 clients over gRPC too")
     return (
         f"**Batching helps C-Raft with 64 clients.** It commits {_span(grpc)} times as fast over "
-        f"gRPC and {_span(rdma)} over RDMA, so that gain is not RDMA's.\n"
+        f"gRPC and {_span(rdma)} over RDMA, so most of that gain is not RDMA's.\n"
         f"Over gRPC, {_verdicts(over_grpc)}.\nOver RDMA, {_verdicts(over_rdma)}.\n")
 
 

@@ -13,6 +13,8 @@ _WIDTH, _LEFT, _RIGHT, _TOP, _ROW = 760, 220, 725, 66, 36
 _BLACK, _GRAY, _ORANGE, _BLUE = "#24292f", "#8c959f", "#d55e00", "#0072b2"
 # A logarithmic axis has no 0.
 _SMALLEST = 0.01
+# With more ticks, the labels would overlap, so only the powers of ten get one.
+_LABELS_MAX = 9
 
 
 class Mark(NamedTuple):
@@ -67,8 +69,9 @@ def _plot(title: str, series: Sequence[str], colors: Sequence[str], rows: Rows) 
               for y in range(_TOP, bottom, 2 * _ROW)]
     for tick in ticks:
         color = "black" if tick == 1 else "#d0d7de"
-        parts += [f'<path d="M{x(tick):.1f} {_TOP}V{bottom}" stroke="{color}"/>',
-                  _text(x(tick), bottom + 18, f"{tick:,g}", "middle")]
+        parts.append(f'<path d="M{x(tick):.1f} {_TOP}V{bottom}" stroke="{color}"/>')
+        if len(ticks) <= _LABELS_MAX or "1" in f"{tick:f}":
+            parts.append(_text(x(tick), bottom + 18, f"{tick:,g}", "middle"))
     for y, (label, marks) in zip(range(_TOP, bottom, _ROW), rows.items()):
         parts.append(_text(12, y + 22, label))
         for i, mark in enumerate(marks):
