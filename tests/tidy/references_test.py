@@ -173,13 +173,13 @@ class ReferencesTest(unittest.TestCase):
             return page_with("README.md", "first_table", r"(CPU us per entry, 256 in flight).*",
                              rf"\1 | 1 | 1 | plain TCP | {cells} |")
 
-        self.assertIn("up to 9.0 times that of plain TCP", readme("8.0x worse | 7.0-9.0"))
+        self.assertRegex(readme("8.0x worse | 7.0-9.0"), r"to 9\.00? times as much as over plain")
         with self.assertRaisesRegex(ValueError, "contradict"):
             readme("3.0x better | 2.0-4.0")
         rows = r"(?s)\| CPU us per entry, 1 in flight.*256 in flight[^\n]*"
         tie = "| CPU us per entry, 1 in flight | 1 | 1 | plain TCP | not resolved | |"
         loss = "| CPU us per entry, 256 in flight | 1 | 1 | plain TCP | 2.5x worse | 2.0-3.0 |"
-        self.assertIn("up to 3.0 times",
+        self.assertIn("2.0 to 3.0 times",
                       page_with("README.md", "first_table", rows, f"{tie}\n{loss}"))
         with self.assertRaisesRegex(ValueError, "contradict"):
             page_with("README.md", "first_table", rows, tie)

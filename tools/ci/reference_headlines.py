@@ -12,7 +12,7 @@ from stored_results import FIRST, Read, caveat, find, first_cell, load, rounded,
 
 # C-Raft's lowest and highest gain from RDMA with one client, in three runs on one processor model.
 _C_RAFT_SEEN = (3.2, 5.2)
-# Most of a gain does not come from RDMA if gRPC reaches this share of RDMA's rate.
+# A gain does not come from RDMA if gRPC reaches this share of RDMA's rate.
 _SHARE_WITHOUT_RDMA = 0.75
 
 
@@ -90,7 +90,7 @@ def one_client(read: Read) -> str:
 def many_clients(read: Read) -> str:
     over_rdma, over_grpc = (_gains(read, "64 clients", link) for link in ("RDMA", "gRPC"))
     rdma, grpc = over_rdma.pop("C-Raft"), over_grpc.pop("C-Raft")
-    _require(grpc.is_resolved and grpc.low > 1 and grpc.middle >= _SHARE_WITHOUT_RDMA * rdma.middle,
+    _require(grpc.is_resolved and grpc.low > 1 and grpc.middle - 1 > (rdma.middle - 1) / 2,
              "C-Raft has most of its gain with 64 clients over gRPC too")
     return (
         f"**Batching helps C-Raft with 64 clients.** It commits {_span(grpc)} times as fast over "
@@ -115,6 +115,7 @@ def codec(read: Read) -> str:
     return (
         f"**The codec helps on a slow network.** It adds {ours:g} bytes to an append of 64 bytes, "
         f"where etcd's format adds {etcd:g}.\n"
+        "The messages of a batch also share a frame header of 16 bytes.\n"
         f"At 100 Mbit/s, Hawser sends {rate.middle:.1f} times as many such "
         "appends. Larger ones gain less.\n")
 
@@ -136,9 +137,9 @@ def elections(read: Read) -> str:
 
 
 def cost(read: Read) -> str:
-    highest = max(each.high for each in _factors(read, "CPU us per entry", "plain TCP", "worse"))
-    return (f"**The cost is CPU time.** Over gRPC, a small entry needs up to {highest:.1f} times "
-            "that of plain TCP.\n")
+    factors = _factors(read, "CPU us per entry", "plain TCP", "worse")
+    return (f"**The cost is CPU time.** Over gRPC, a small entry can need {_span(*factors)} times "
+            "as much as over plain TCP.\n")
 
 
 def results(read: Read) -> str:
