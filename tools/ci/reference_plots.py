@@ -90,8 +90,8 @@ def _ratio(found: Gain | None) -> Mark | None:
     """Returns the mark of a range, with a dot in its middle if the difference is resolved."""
     if not found:
         return None
-    low, high = max(_SMALLEST, found.low), max(_SMALLEST, found.high)
-    return Mark(low, high, math.sqrt(low * high) if found.is_resolved else None)
+    shown = found._replace(low=max(_SMALLEST, found.low), high=max(_SMALLEST, found.high))
+    return Mark(shown.low, shown.high, shown.middle if shown.is_resolved else None)
 
 
 def rates(read: Read) -> str:
