@@ -133,7 +133,8 @@ def elections(read: Read) -> str:
         f"against {whole(tuned)} ms over the stock transport with tuned timers.\nIf the leader "
         f"freezes instead, they pause for {whole(fast_frozen)} ms, against "
         f"{whole(tuned_frozen)} ms.\nWith the tuned timers, {needless_elections(result, 'tuned')} "
-        f"brief outages cause a needless election, against {needless_elections(result, 'fast')}.\n")
+        f"brief outages cause a needless election, against {needless_elections(result, 'fast')} "
+        "over Hawser.\n")
 
 
 def cost(read: Read) -> str:
