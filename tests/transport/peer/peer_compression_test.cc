@@ -305,5 +305,37 @@ TEST_F(PeerCompressionTest, MessageWithMoreBlocksThanFragmentNumbersArrives) {
   EXPECT_EQ(std::count(arrived.begin(), arrived.end(), data), 66000);
 }
 
+// Credit counts compressed bytes, so a window of zeros grows by the largest factor.
+TEST_F(PeerCompressionTest, ReceiverThatKeepsLeasesCausesOnlyBackPressure) {
+  Options slow = OptionsOf(2, Compression::kOn);
+  slow.receive_window_bytes = 512 * 1024;
+  slow.leased_bytes_max = 256 * 1024;
+  for (const size_t bytes : {2000, 32000, 200000}) {
+    SCOPED_TRACE(bytes);
+    cluster_ = std::make_unique<FakeCluster>();
+    a_ = cluster_->Add(OptionsOf(1, Compression::kOn));
+    b_ = cluster_->Add(slow);
+    ASSERT_TRUE(cluster_->Connect(a_, b_));
+    std::vector<Lease> kept;
+    b_->raft.on_message = [&](NodeId, GroupId, const MessageView&, Lease* lease) {
+      kept.push_back(std::move(*lease));
+    };
+    const size_t count = 6000000 / bytes;
+    for (size_t i = 1; i <= count; ++i) {
+      ASSERT_EQ(a_->Send(2, 0, TestAppend(i, std::string(bytes, '\0')).view()),
+                SendResult::kAccepted);
+      if (i * bytes / 64000 != (i + 1) * bytes / 64000) cluster_->RunFor(1);
+    }
+    cluster_->RunFor(1000);
+    const uint64_t leased_bytes = b_->Describe(1).leased_bytes;
+    EXPECT_GT(leased_bytes, slow.leased_bytes_max + 2 * slow.receive_window_bytes);
+    EXPECT_LE(leased_bytes, slow.leased_bytes_max + 8 * slow.receive_window_bytes + bytes);
+    b_->raft.on_message = nullptr;
+    kept.clear();
+    EXPECT_TRUE(Arrive(count));
+    EXPECT_EQ(b_->Describe(1).disconnects, 0u);
+  }
+}
+
 }  // namespace
 }  // namespace hawser
