@@ -33,6 +33,8 @@ class LineRun {
 
   LineResult Measure() {
     Run(1000 * line_.warm_up_s);
+    line_.calm(&line_);
+    Run(1000 * line_.calm_s);
     line_.change(&line_);
     Shape();
     sums_ = {};

@@ -47,6 +47,8 @@ struct LoadedLine {
   // --- The run ---
 
   int64_t warm_up_s = 4;
+  int64_t calm_s = 0;  // A second part of the warm-up, before which `calm` may change the load.
+  void (*calm)(LoadedLine*) = [](LoadedLine*) {};
   int64_t seconds = 10;
   // May change the rates, the round trip and the load after the warm-up.
   void (*change)(LoadedLine*) = [](LoadedLine*) {};

@@ -126,5 +126,23 @@ TEST(PeerCreditShareTest, AppendsAdvanceBesideMoreUrgentFramesThanTheWindowHasRo
   EXPECT_LE(longest_ms, 300) << "half of a round trip, and one more";
 }
 
+// No message is queued as long as the kernel accepts what suited the fast path.
+TEST(PeerSlowdownTest, LimitsOfAFastPathDoNotDelayHeartbeatsAfterItHasSlowedDown) {
+  LoadedLine line;
+  line.mbit = 4000;
+  line.round_trip_ms = 2;
+  line.entry_bytes = 3000;
+  line.clients = 1000;
+  line.warm_up_s = 1;
+  line.calm_s = 3;
+  line.seconds = 5;
+  line.calm = [](LoadedLine* changed) { changed->entry_every_ms = 5; };
+  line.change = [](LoadedLine* changed) {
+    changed->mbit = 10;
+    changed->entry_every_ms = 1;
+  };
+  EXPECT_LE(Measure(line).longest_heartbeat_ms, 500);
+}
+
 }  // namespace
 }  // namespace hawser
