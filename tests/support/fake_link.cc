@@ -73,6 +73,30 @@ void FakeLink::Send(FrameBuffer frame, size_t bytes) {
   pending_.push_back(buffer);
 }
 
+void FakeLink::SendGathered(FrameBuffer frame, size_t bytes,
+                            absl::Span<const GatherSegment> segments, Hold done) {
+  HAWSER_CHECK(!segments.empty() && segments.size() <= gather_max());
+  size_t whole = bytes;
+  for (const GatherSegment& segment : segments) whole += segment.bytes.size();
+  pending_.push_back(new FakeBuffer(whole));
+  std::copy_n(frame.data, bytes, pending_.back()->bytes()->begin());
+  Discard(frame);
+  gathered_.push_back({pending_.back(), bytes, {segments.begin(), segments.end()}, done});
+}
+
+void FakeLink::ReadSegments() {
+  const Gathered frame = std::move(gathered_.front());
+  gathered_.pop_front();
+  char* end = frame.buffer->bytes()->data() + frame.offset;
+  for (const GatherSegment& each : frame.segments) end += each.bytes.copy(end, each.bytes.size());
+  frame.done.release(frame.done.argument);
+}
+
+void FakeLink::End() {
+  over_ = true;
+  while (!gathered_.empty()) ReadSegments();
+}
+
 Hold FakeLink::Keep(FrameBuffer frame) {
   FakeBuffer* const buffer = TakeBuilding(frame);
   building_.push_back(buffer);
@@ -107,7 +131,7 @@ void FakeLink::Flush() {
 
 void FakeLink::Close() {
   HAWSER_CHECK(!over_);
-  over_ = true;
+  End();
   events_ = nullptr;
   const int64_t now_ns = provider_->clock_->NowNs();
   if (up_ && !out_->stalled) {
@@ -148,7 +172,7 @@ void FakeLink::Break(int64_t notices_ns, const char* text, bool late) {
 }
 
 void FakeLink::Abandon() {
-  over_ = true;
+  End();
   events_ = nullptr;
 }
 
@@ -160,7 +184,8 @@ void FakeLink::HangUp(const char* text) {
 
 void FakeLink::Down(absl::string_view text, bool refused) {
   if (over_) return;
-  over_ = broken_ = true;
+  End();
+  broken_ = true;
   std::shared_ptr<FakeLink> self = shared_from_this();
   provider_->Forget(this);
   LinkEvents* const events = std::exchange(events_, nullptr);
@@ -261,6 +286,7 @@ void FakeLink::LoseAcknowledgements() {
 }
 
 void FakeLink::Travel(FakeBuffer* buffer, int64_t begins_ns, int64_t leaves_ns) {
+  if (!gathered_.empty() && gathered_.front().buffer == buffer) ReadSegments();
   sent_bytes_ += buffer->view().size();
   std::shared_ptr<FakeLink> other = other_.lock();
   if (buffer->view().size() > out_->frame_bytes_max) {

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <atomic>
 #include <cstdint>
+#include <deque>
 #include <memory>
 #include <string>
 #include <utility>
@@ -60,6 +61,10 @@ class FakeLink : public Link, public std::enable_shared_from_this<FakeLink> {
   FrameBuffer Allocate(size_t bytes) override;
   void Send(FrameBuffer frame, size_t bytes) override;
   void Discard(FrameBuffer frame) override { TakeBuilding(frame)->Unref(); }
+  size_t gather_max() const override { return kind_ == LinkKind::kGrpc ? kGatherSegmentsMax : 0; }
+  bool MayGather(GatherSegment* /*segment*/) const override { return true; }
+  void SendGathered(FrameBuffer frame, size_t bytes, absl::Span<const GatherSegment> segments,
+                    Hold done) override;
   void Flush() override;
   PathProperties path() const override;
   bool resumable() const override { return kind_ == LinkKind::kGrpc && network_->resumable_; }
@@ -127,6 +132,19 @@ class FakeLink : public Link, public std::enable_shared_from_this<FakeLink> {
  private:
   using EventKind = FakeProvider::EventKind;
 
+  // The end of a pending frame. It is read as late as possible, so that a change is noticed.
+  struct Gathered {
+    FakeBuffer* buffer;
+    size_t offset;
+    std::vector<GatherSegment> segments;
+    Hold done;
+  };
+
+  // Completes the first frame of gathered_, and releases its Hold.
+  void ReadSegments();
+  // Ends the use of the link.
+  void End();
+
   // Schedules an event, except on closed links, whose provider may not exist any more.
   void Schedule(int64_t at_ns, EventKind kind, const char* text = "");
   void Write();
@@ -165,6 +183,7 @@ class FakeLink : public Link, public std::enable_shared_from_this<FakeLink> {
   int64_t read_ns_ = 0;
   std::vector<FakeBuffer*> building_;
   std::vector<FakeBuffer*> pending_;
+  std::deque<Gathered> gathered_;
   std::unique_ptr<FakeTcp> tcp_;  // nullptr without FakeNetwork::SetTcp.
   size_t unsent_bytes_max_ = 128 * 1024;
   size_t taken_bytes_ = 0;  // The part of the first pending frame that TCP has.
