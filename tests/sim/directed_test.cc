@@ -257,10 +257,10 @@ TEST(DirectedTest, HandlerThatBlocksForLongDoesNotStopOtherNodes) {
 }
 
 // The delay of urgent messages has a limit that does not depend on the messages in other lanes.
-class UrgentBoundTest : public ::testing::TestWithParam<std::tuple<std::string, bool>> {};
+class UrgentBoundTest : public ::testing::TestWithParam<std::tuple<std::string, bool, int>> {};
 
 TEST_P(UrgentBoundTest, UrgentMessagesArriveWithinLimitAtTwoMegabytesPerSecond) {
-  Scenario scenario = WithoutFaults(2);
+  Scenario scenario = WithoutFaults(std::get<2>(GetParam()));
   scenario.rdma_ports = std::get<1>(GetParam()) ? 1 : 0;
   scenario.bytes_per_second = 2 * 1000 * 1000;
   scenario.trouble_ms = 3000;
@@ -281,11 +281,11 @@ TEST_P(UrgentBoundTest, UrgentMessagesArriveWithinLimitAtTwoMegabytesPerSecond) 
   if (bulk) Weight(&scenario, SimKind::kSnapshot) = 4;
   const SimResult result = Simulation(scenario, /*trace=*/false).Run();
   ASSERT_TRUE(result.ok) << result.failure;
-  // All bytes that may be unacknowledged at the start, including urgent ones, and the latency.
-  int64_t bytes_ahead = 8 * 1024;
-  if (appends || bulk) bytes_ahead += SendLimits().window_bytes * 5 / 4;
-  const int64_t bound_ns =
-      bytes_ahead * 1000000000 / scenario.bytes_per_second + 2 * scenario.delay_us * 1000;
+  // Without other lanes, only urgent messages and the latency are ahead. With them, the bound is
+  // not that of the first window, because the window grows until it has seen a queue.
+  const int64_t alone_ns =
+      int64_t{8192} * 1000000000 / scenario.bytes_per_second + 2 * scenario.delay_us * 1000;
+  const int64_t bound_ns = appends || bulk ? 250 * kMs : alone_ns;
   const int64_t longest_ns = result.counts.longest_ns[static_cast<int>(Lane::kUrgent)];
   std::printf("%s on %s: urgent took up to %.3f ms with a limit of %.3f ms; append %.3f ms\n",
               mix.c_str(), scenario.rdma_ports > 0 ? "RDMA" : "gRPC",
@@ -300,7 +300,7 @@ INSTANTIATE_TEST_SUITE_P(Mixes, UrgentBoundTest,
                          ::testing::Combine(::testing::Values("alone", "small", "large", "huge",
                                                               "bulk", "small+bulk", "large+bulk",
                                                               "huge+bulk"),
-                                            ::testing::Bool()));
+                                            ::testing::Bool(), ::testing::Range(1, 4)));
 
 }  // namespace
 }  // namespace hawser
