@@ -14,7 +14,6 @@ import (
 	"fmt"
 	"math/big"
 	"net/url"
-	"os"
 	"sync"
 	"time"
 
@@ -51,7 +50,7 @@ type identity struct {
 	cluster, id types.ID
 	key         crypto.Signer
 	issuer      *x509.Certificate // The exchanged certificate.
-	followed    string            // The path of etcd's certificate, or "" if its expiry does not matter.
+	followed    certificateFiles  // Those of etcd, or empty if their expiry does not matter.
 	expiry      time.Time         // Of etcd's certificate. Only the caller of renew uses it.
 
 	certificateFile, keyFile, trustedFile *memoryFile
@@ -72,7 +71,7 @@ func newKey(usesRSA bool) (crypto.Signer, error) {
 	return ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 }
 
-func newIdentity(cluster, id types.ID, usesRSA bool, followed string) (*identity, error) {
+func newIdentity(cluster, id types.ID, usesRSA bool, followed certificateFiles) (*identity, error) {
 	key, err := newKey(usesRSA)
 	if err != nil {
 		return nil, err
@@ -102,7 +101,7 @@ func (i *identity) createFiles() error {
 	if err = i.createIssuer(); err != nil {
 		return err
 	}
-	return i.renew(expiryOf(i.followed, latestTime))
+	return i.renew(i.followed.expiry(latestTime))
 }
 
 func (i *identity) createIssuer() error {
@@ -138,21 +137,10 @@ func (i *identity) sign(template *x509.Certificate) ([]byte, error) {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), nil
 }
 
-// expiryOf returns when the first certificate in a file expires, or `otherwise` if there is none.
-func expiryOf(path string, otherwise time.Time) time.Time {
-	rest, _ := os.ReadFile(path) // etcd logs a file that it cannot read.
-	for block, rest := pem.Decode(rest); block != nil; block, rest = pem.Decode(rest) {
-		if certificate, err := x509.ParseCertificate(block.Bytes); err == nil {
-			return certificate.NotAfter
-		}
-	}
-	return otherwise
-}
-
 // follow renews the certificate whenever that of etcd has another expiry, until ctx ends.
 func (i *identity) follow(ctx context.Context, log *warnings) {
-	for i.followed != "" && sleepUnlessEnded(ctx, expiryInterval) {
-		if expiry := expiryOf(i.followed, i.expiry); !expiry.Equal(i.expiry) {
+	for i.followed.certificate != "" && sleepUnlessEnded(ctx, expiryInterval) {
+		if expiry := i.followed.expiry(i.expiry); !expiry.Equal(i.expiry) {
 			if err := i.renew(expiry); err != nil { // The next round repeats it.
 				log.limited("cannot renew the certificate of Hawser", "", zap.Error(err))
 			}

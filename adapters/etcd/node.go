@@ -98,9 +98,9 @@ func (n *localNode) securityOptions(tlsInfo transport.TLSInfo) (map[string]strin
 	if err != nil && n.hasPort {
 		return nil, err
 	}
-	followed := tlsInfo.CertFile
+	followed := certificateFiles{certificate: tlsInfo.CertFile, trusted: tlsInfo.TrustedCAFile}
 	if client, err := tlsInfo.ClientConfig(); err != nil || client.InsecureSkipVerify { // As with --peer-auto-tls.
-		followed = ""
+		followed = certificateFiles{}
 	}
 	if n.identity, err = newIdentity(n.cluster, n.id, rules.needRSA(), followed); err != nil {
 		return nil, fmt.Errorf("hawser: cannot make a certificate: %w", err)
