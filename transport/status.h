@@ -89,7 +89,7 @@ struct LinkStatus {
   TimeHistogram append_times;
   uint64_t frames_unacknowledged = 0;
   uint32_t credit_units_left = 0;  // Credit for further frames.
-  // When the peer's certificate expires, in seconds since 1970; 0 without TLS.
+  // When the peer's certificate or its CA expires, in seconds since 1970; 0 without TLS.
   int64_t certificate_expires_s = 0;
   LinkMeasurement measured;
   // How long sent bytes were on their way through the network since the link was opened. Does not
@@ -370,7 +370,7 @@ struct TransportStatus {
   std::string cluster_id;
   uint64_t incarnation = 0;
   std::string listen_address;
-  // When the certificate of this node expires, in seconds since 1970; 0 without TLS.
+  // When the certificate of this node or its CA expires, in seconds since 1970; 0 without TLS.
   int64_t certificate_expires_s = 0;
   // Connections that were refused or closed before they belonged to a peer, by CloseReason.
   std::array<uint64_t, kCloseReasonCount> refused{};

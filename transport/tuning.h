@@ -66,7 +66,7 @@ struct Tuning {
   // How often the TLS files are checked for changes. New files are used after two checks have found
   // the same ones.
   uint32_t tls_reload_ms = 1000;
-  // The time within which streams are replaced after a certificate or the CA has changed.
+  // How long a peer that new certificate files refuse keeps its links.
   uint32_t tls_renew_ms = 30000;
 
   // --- RDMA (docs/rdma.md) ---

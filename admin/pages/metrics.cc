@@ -62,7 +62,7 @@ constexpr FigureOf<Node> kNodeFigures[] = {
        for (const ReasonCount& refused : node.refused()) emit(refused.reason(), D(refused.count()));
      }},
     {"hawser_certificate_expiry_timestamp_seconds", kGauge, nullptr,
-     "When the certificate of this node expires. Missing without TLS.",
+     "When the certificate of this node or its CA expires. Missing without TLS.",
      [](const Node& node, Emit emit) {
        if (node.certificate_expires_s() != 0) emit("", D(node.certificate_expires_s()));
      }},
@@ -308,7 +308,7 @@ constexpr FigureOf<Stream> kStreamFigures[] = {
        emit("too_large", D(stream.snapshots().too_large()));
      }},
     {"hawser_peer_certificate_expiry_timestamp_seconds", kGauge, nullptr,
-     "When the certificate of the peer expires. Missing without TLS.",
+     "When the certificate of the peer or its CA expires. Missing without TLS.",
      [](const Stream& stream, Emit emit) {
        for (const Link& link : stream.links()) {
          if (link.certificate_expires_s() != 0) return emit("", D(link.certificate_expires_s()));

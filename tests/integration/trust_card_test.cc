@@ -61,15 +61,13 @@ TEST_P(TrustTest, TrustedPeerKeepsRdmaThroughNewFiles) {
     node->Install(set);
   }
   for (PinnedNode* const node : {&a_, &b_}) {
-    ASSERT_TRUE(WaitUntil([&] {
-      return node->Logged("new certificate files are in use") > 0 && node->Peer().disconnects > 0;
-    }));
+    ASSERT_TRUE(WaitUntil([&] { return node->Logged("new certificate files are in use") > 0; }));
   }
-  // A node checks the trust half a second after its gRPC link has ended.
-  absl::SleepFor(absl::Milliseconds(800));
+  // A node checks the trust after tls_renew_ms, and half a second after its gRPC link has ended.
+  absl::SleepFor(absl::Milliseconds(kRenewMs + 800));
   ExpectUndisturbed();
   relay_->Set(Tcp::kUp);
-  ASSERT_TRUE(WaitUntil([&] { return a_.Peer().links[0].up; }));
+  ASSERT_TRUE(WaitUntil([&] { return a_.Peer().links[0].up && a_.Peer().connects > 2; }));
   ExpectUndisturbed();
 }
 

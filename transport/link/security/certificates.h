@@ -12,6 +12,7 @@
 #include "transport/link/security/identity.h"
 
 struct ssl_ctx_st;
+struct stack_st_X509;
 struct x509_st;
 
 namespace hawser {
@@ -30,9 +31,15 @@ struct TlsLimits {
   std::vector<std::string> cipher_suites;
 };
 
+// When a certificate can no longer be verified.
+struct Expiry {
+  absl::Time time;
+  std::string ca;  // The subject of the CA that expires then; empty if the certificate itself does.
+};
+
 struct CertificateFacts {
   CertificateNames names;
-  absl::Time not_after;
+  Expiry expiry;
   // The OpenSSL settings for clients and servers that use the certificates: TLS 1.2 or later, ALPN
   // `h2`, and certificates on both sides that the CA verifies. Host names are not checked, because
   // NodeOf determines which node a certificate identifies. Sessions are never resumed, because that
@@ -57,8 +64,12 @@ absl::Status CheckPeerChain(ssl_ctx_st* tls, const CertificateChain& chain);
 // Returns the URIs and DNS names among the subject alternative names of an OpenSSL certificate.
 CertificateNames NamesOf(const x509_st* certificate);
 
-// Returns when an OpenSSL certificate expires.
-absl::Time NotAfter(const x509_st* certificate);
+// Returns further references to the certificates in a stack of OpenSSL.
+CertificateChain ShareChain(const stack_st_X509* certificates);
+
+// Returns when the settings `tls` stop accepting the first certificate of `verified`, which is the
+// chain with which they have verified it.
+Expiry ExpiryOf(ssl_ctx_st* tls, CertificateChain verified);
 
 }  // namespace hawser
 

@@ -260,5 +260,33 @@ TEST_F(TlsConnectionTest, ShutdownSendsCloseNotify) {
   EXPECT_EQ(SSL_get_error(client->tls.get(), result), SSL_ERROR_ZERO_RETURN);
 }
 
+TEST_F(TlsConnectionTest, OutdatedConnectionEndsOnlyWhenNewFilesRefuseItsPeer) {
+  const auto client = Call();
+  const LinkUser& user = *users_.at(0);
+  Options same_paths;
+  WriteCertificates(ca_.IssueNode(1), "stopped_clock", &same_paths);
+  ASSERT_TRUE(PollUntil([&] { return user.expiring == 1; }));
+  Advance(2 * int64_t{options_.tuning.tls_renew_ms});
+  EXPECT_EQ(user.down, "");
+
+  WriteCertificates(TestCa("next").IssueNode(1), "stopped_clock", &same_paths);
+  ASSERT_TRUE(PollUntil([&] { return user.expiring == 2; }));
+  Advance(options_.tuning.tls_renew_ms - 1);
+  EXPECT_EQ(user.down, "");
+  Advance(1);
+  EXPECT_NE(user.down.find("cannot be verified with tls_ca_file"), std::string::npos) << user.down;
+}
+
+TEST_F(TlsConnectionTest, IdentityExpiresWithTheCaOfThePeer) {
+  CertificateRequest request;
+  request.uris = {"hawser://test/2"};
+  request.valid_to_s = 1000000;
+  context_ = CheckCertificates(ca_.Issue(request))->tls;
+  const auto client = Call();
+  // The CAs of tests are valid for two hours.
+  EXPECT_GT(users_.at(0)->link->identity().certificate_valid, absl::Hours(1));
+  EXPECT_LE(users_.at(0)->link->identity().certificate_valid, absl::Hours(2));
+}
+
 }  // namespace
 }  // namespace hawser

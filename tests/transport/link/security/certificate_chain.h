@@ -21,6 +21,9 @@ class CertificateHolder {
   CertificateHolder(const CertificateHolder&) = delete;
   CertificateHolder& operator=(const CertificateHolder&) = delete;
 
+  // Signs the certificate again, so that it expires in `seconds`. `issuer` can be nullptr.
+  void ExpireIn(int seconds, const CertificateHolder* issuer);
+
   // Return the certificate and the key in PEM format. The key is encrypted unless `password` is
   // empty.
   std::string certificate() const;

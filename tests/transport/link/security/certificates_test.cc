@@ -44,7 +44,7 @@ TEST_F(CertificatesTest, ValidCertificateYieldsNamesAndExpiry) {
   ASSERT_TRUE(facts.ok()) << facts.status();
   EXPECT_EQ(facts->names.uris, request.uris);
   EXPECT_EQ(facts->names.dns, request.dns);
-  const absl::Duration left = facts->not_after - absl::Now();
+  const absl::Duration left = facts->expiry.time - absl::Now();
   EXPECT_GT(left, absl::Minutes(59));
   EXPECT_LE(left, absl::Minutes(60));
 }
@@ -104,7 +104,7 @@ TEST_F(CertificatesTest, AllCasInBundleAreTrusted) {
 TEST_F(CertificatesTest, FactsContainExpiry) {
   const auto facts = CheckCertificates(good_);
   ASSERT_TRUE(facts.ok());
-  EXPECT_GT(facts->not_after, absl::Now());
+  EXPECT_GT(facts->expiry.time, absl::Now());
 }
 
 // Returns the certificate of a node that `issuer` has issued, verified by `issuer` alone.
@@ -120,6 +120,40 @@ TEST(CertificateChainTest, IntermediateCaIsTrustedWithoutRoot) {
   EXPECT_TRUE(CheckCertificates(set).ok()) << CheckCertificates(set).status();
   set.certificate += intermediate.certificate();
   EXPECT_TRUE(CheckCertificates(set).ok()) << CheckCertificates(set).status();
+}
+
+// Expects that `set` expires in about `minutes`, together with the CA `ca`.
+void ExpectExpiry(const CertificateSet& set, int minutes, const std::string& ca) {
+  const auto facts = CheckCertificates(set);
+  ASSERT_TRUE(facts.ok()) << facts.status();
+  EXPECT_NEAR(absl::ToDoubleMinutes(facts->expiry.time - absl::Now()), minutes, 1);
+  EXPECT_EQ(facts->expiry.ca, ca);
+}
+
+TEST(CertificateChainTest, ExpiryIsTheFirstOneInTheChain) {
+  CertificateHolder root(0, "root", "", nullptr);
+  CertificateHolder intermediate(0, "intermediate", "", &root);
+  root.ExpireIn(1800, nullptr);
+  intermediate.ExpireIn(2400, &root);
+  CertificateSet set = IssuedBy(intermediate);
+  ExpectExpiry(set, 40, "/CN=intermediate");
+  set.certificate += intermediate.certificate();
+  set.ca = root.certificate();
+  ExpectExpiry(set, 30, "/CN=root");
+}
+
+TEST(CertificateChainTest, UnusedOrExtendedCaDoesNotShortenExpiry) {
+  CertificateHolder unused(0, "unused", "", nullptr);
+  CertificateHolder root(0, "root", "", nullptr);
+  unused.ExpireIn(600, nullptr);
+  root.ExpireIn(1200, nullptr);
+  CertificateSet set = IssuedBy(root);
+  const std::string early = unused.certificate() + root.certificate();
+  root.ExpireIn(7200, nullptr);
+  for (const std::string& ca : {early + root.certificate(), root.certificate() + early}) {
+    set.ca = ca;
+    ExpectExpiry(set, 60, "");
+  }
 }
 
 TEST(CertificateChainTest, WrongOrderIsNamed) {
