@@ -72,8 +72,8 @@ class Keepalive {
   // Returns true if the peer has sent no PONG for a long time. It may not have
   // read what this node has sent.
   bool PeerIsBusy() const;
-  // Returns true if a PING was sent over 100 ms ago and nothing has arrived since, or if the
-  // peer has been silent for longer than a busy one is.
+  // Returns true if a PING has waited for 100 ms and nothing has arrived in that time, or if the
+  // peer has been silent for longer than one without credit is.
   bool PingIsLate() const;
   // Returns true if the peer has sent neither a new acknowledgement nor a PONG for 10 s.
   bool Stalled() const;

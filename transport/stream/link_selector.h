@@ -34,7 +34,8 @@ struct LinkFacts {
   bool rdma_only = false;  // Messages must not be sent on gRPC links.
   // True if messages are sent on RDMA, or if messages on RDMA are not acknowledged after a SWITCH.
   bool rdma_in_use = false;
-  bool rdma_slow = false;  // The RDMA path has become slow while it was used (SlowRdmaCheck).
+  bool peer_uses_rdma = false;  // The messages of the peer arrive on RDMA.
+  bool rdma_slow = false;       // The RDMA path has become slow while it was used (SlowRdmaCheck).
   LinkMeasure grpc;
   LinkMeasure rdma;
   bool rdma_not_made = false;  // An attempt to make an RDMA link has failed.

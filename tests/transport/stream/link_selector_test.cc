@@ -193,6 +193,15 @@ TEST_F(LinkSelectorTest, RepeatedFailuresOfRdmaCauseQuarantine) {
   Expect(SelectorState::kOnRdma, LinkReason::kRdmaBest, LinkKind::kRdma);
 }
 
+TEST_F(LinkSelectorTest, StreamsThatEndOnRdmaFirstCauseNoQuarantine) {
+  for (int i = 0; i < 10; ++i) {
+    GoOnRdma();
+    LoseRdma();
+    facts_.grpc_up = false;
+    Step(tuning_.rdma_retry_ms_min);
+  }
+}
+
 TEST_F(LinkSelectorTest, RareFailuresOfRdmaCauseNoQuarantine) {
   GoOnRdma();
   for (int i = 0; i < 10; ++i) {
