@@ -174,6 +174,7 @@ constexpr Setter kSetters[] = {
     HAWSER_TUNING(rdma_flaps_max),
     HAWSER_TUNING(rdma_flap_window_ms),
     HAWSER_TUNING(rdma_quarantine_ms),
+    HAWSER_TUNING(rdma_silent_ms),
 };
 
 #undef HAWSER_OPTION

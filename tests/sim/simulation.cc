@@ -30,6 +30,7 @@ Simulation::Simulation(const Scenario& scenario, bool trace)
   world_.network.set_faults(this);
   // Some seeds take the ways that are left for peers without the feature RESUME.
   world_.network.set_resumable(scenario.seed % 7 != 3);
+  world_.network.set_has_cards(scenario.seed % 5 != 1);
   for (int id = 1; id <= scenario.nodes; ++id) members_.push_back(static_cast<NodeId>(id));
   for (const NodeId a : members_) {
     for (const NodeId b : members_) {

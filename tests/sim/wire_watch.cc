@@ -177,6 +177,11 @@ void WireWatch::OnNewFrame(const FrameWay& way, const FrameHeader& header, absl:
                            Half* half) {
   if (header.type == FrameType::kHello) return OnHello(way, frame, half);
   if (header.type == FrameType::kGoaway) OnGoaway(way, header, frame, *half);
+  if (CarriedPart part; header.type == FrameType::kCarried && DecodeCarried(BodyOf(frame), &part) &&
+                        part.bytes.size() == part.frame_bytes) {
+    // Checks the reason of a carried GOAWAY.
+    OnDropped(way, part.bytes);
+  }
   if (half->hello_received) {
     const bool compressed = (frame[1] & kFlagCompressed) != 0;
     const size_t expanded = compressed ? HistoryExpander::ExpandedBytes(BodyOf(frame)) : 0;

@@ -32,6 +32,7 @@ FakeLink::FakeLink(FakeProvider* provider, std::string remote_address, LinkEvent
     : network_(provider->network_),
       provider_(provider),
       kind_(provider->kind_),
+      has_card_(kind_ == LinkKind::kRdma && network_->has_cards_),
       local_address_(provider->address_),
       remote_address_(std::move(remote_address)),
       out_(&network_->PathOf(local_address_, remote_address_)),
@@ -55,7 +56,7 @@ FakeBuffer* FakeLink::TakeBuilding(FrameBuffer frame) {
   const auto found = std::find_if(building_.begin(), building_.end(), [&](FakeBuffer* buffer) {
     return buffer->bytes()->data() == frame.data;
   });
-  HAWSER_CHECK(!over_ && found != building_.end());
+  HAWSER_CHECK((!over_ || may_hand_over_) && found != building_.end());
   FakeBuffer* const buffer = *found;
   building_.erase(found);
   return buffer;
@@ -71,6 +72,41 @@ void FakeLink::Send(FrameBuffer frame, size_t bytes) {
   }
   buffer->bytes()->resize(bytes);
   pending_.push_back(buffer);
+  if (!has_card_) return;
+  ForgetConfirmedFrames();
+  kept_frames_.push_back({*buffer->bytes()});
+}
+
+uint64_t FakeLink::confirmed_frames() const {
+  const int64_t until_ns = std::min(provider_->clock_->NowNs(), broken_ns_);
+  size_t count = 0;
+  // The confirmations travel on the opposite path.
+  while (!in_->stalled && count < kept_frames_.size() &&
+         kept_frames_[count].confirmed_ns <= until_ns) {
+    ++count;
+  }
+  return forgotten_frames_ + count;
+}
+
+void FakeLink::ForgetConfirmedFrames() {
+  for (const uint64_t end = confirmed_frames(); forgotten_frames_ < end; ++forgotten_frames_) {
+    kept_frames_.pop_front();
+  }
+}
+
+CardRemains FakeLink::HandOver() {
+  HAWSER_CHECK(building_.empty());
+  ForgetConfirmedFrames();
+  CardRemains remains;
+  remains.frames_before = forgotten_frames_;
+  for (const KeptFrame& frame : kept_frames_) remains.frames.push_back(frame.bytes);
+  return remains;
+}
+
+void FakeLink::GiveUp() {
+  const std::shared_ptr<FakeLink> self = shared_from_this();
+  provider_->DeliverDueFrames(this);
+  Down("the link continues on gRPC");
 }
 
 void FakeLink::SendGathered(FrameBuffer frame, size_t bytes,
@@ -167,6 +203,7 @@ void FakeLink::Resume() {
 void FakeLink::Break(int64_t notices_ns, const char* text, bool late) {
   if (broken_) return;
   broken_ = true;
+  broken_ns_ = network_->now_ns();
   late_ = late;
   Schedule(network_->now_ns() + notices_ns, EventKind::kFailed, text);
 }
@@ -191,7 +228,9 @@ void FakeLink::Down(absl::string_view text, bool refused) {
   LinkEvents* const events = std::exchange(events_, nullptr);
   if (events == nullptr) return;
   if (refused) return events->OnLinkRefused(text);
+  may_hand_over_ = has_card_;
   events->OnLinkDown(text);
+  may_hand_over_ = false;
 }
 
 void FakeLink::Schedule(int64_t at_ns, EventKind kind, const char* text) {
@@ -288,6 +327,7 @@ void FakeLink::LoseAcknowledgements() {
 void FakeLink::Travel(FakeBuffer* buffer, int64_t begins_ns, int64_t leaves_ns) {
   if (!gathered_.empty() && gathered_.front().buffer == buffer) ReadSegments();
   sent_bytes_ += buffer->view().size();
+  const uint64_t number = travelled_frames_++;
   std::shared_ptr<FakeLink> other = other_.lock();
   if (buffer->view().size() > out_->frame_bytes_max) {
     Break(kRetriesNs, "no response from the peer", /*late=*/true);
@@ -316,7 +356,9 @@ void FakeLink::Travel(FakeBuffer* buffer, int64_t begins_ns, int64_t leaves_ns) 
   event.link = std::move(other);
   event.buffer = buffer;
   FakeProvider* provider = event.link->provider_;
-  provider->Schedule(Transmit(leaves_ns, fate.extra_delay_ns), std::move(event));
+  const int64_t arrives_ns = Transmit(leaves_ns, fate.extra_delay_ns);
+  if (has_card_) kept_frames_[number - forgotten_frames_].confirmed_ns = arrives_ns + in_->delay_ns;
+  provider->Schedule(arrives_ns, std::move(event));
 }
 
 void FakeLink::ArrivePart() {

@@ -150,6 +150,9 @@ class FakeNetwork final : public Clock {
   // nodes behave as towards a peer without the feature RESUME.
   void set_resumable(bool resumable) { resumable_ = resumable; }
   bool resumable() const { return resumable_; }
+  // Sets whether later RDMA links have a Card. The default is true. Without it, nodes behave as
+  // towards a peer without the feature CARRY_OVER.
+  void set_has_cards(bool has_cards) { has_cards_ = has_cards; }
   // Sets whether a proxy acknowledges all packets, so that TCP reports no delay or loss.
   void set_proxied(bool proxied) { proxied_ = proxied; }
   bool proxied() const { return proxied_; }
@@ -198,6 +201,7 @@ class FakeNetwork final : public Clock {
   uint64_t connections_ = 0;
   uint64_t dials_ = 0;
   bool resumable_ = true;
+  bool has_cards_ = true;
   bool proxied_ = false;
   FakeFaults* faults_ = nullptr;
   std::map<std::pair<std::string, std::string>, Path> paths_;
@@ -291,6 +295,10 @@ class FakeProvider : public LinkProvider {
   // loop reads a part of what waits on every link in each of its turns.
   uint32_t TakeNext();
   void Handle(const Event& event);
+  // Returns the first event that delivers a frame to `link` and is due, or the end of due_.
+  std::vector<Due>::iterator FindDueFrame(const FakeLink* link);
+  // Handles the events with the frames that have arrived on `link`.
+  void DeliverDueFrames(const FakeLink* link);
   void Connect(std::shared_ptr<FakeLink> dialer, const std::string& to);
   void Accept(const std::shared_ptr<FakeLink>& dialer);
   void Forget(const FakeLink* link);

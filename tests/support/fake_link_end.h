@@ -14,6 +14,7 @@
 
 #include "absl/strings/string_view.h"
 #include "tests/support/fake_link.h"
+#include "transport/link/card.h"
 #include "transport/link/link.h"
 
 namespace hawser {
@@ -47,7 +48,7 @@ class FakeBuffer : public ReceiveBuffer {
 };
 
 // One end of a connection. Owned by its provider until it is closed, and by scheduled events.
-class FakeLink : public Link, public std::enable_shared_from_this<FakeLink> {
+class FakeLink final : public Link, public Card, public std::enable_shared_from_this<FakeLink> {
  public:
   FakeLink(FakeProvider* provider, std::string remote_address, LinkEvents* events);
   ~FakeLink() override;
@@ -72,6 +73,16 @@ class FakeLink : public Link, public std::enable_shared_from_this<FakeLink> {
   void set_events(LinkEvents* events) override { events_ = events; }
   bool RepeatDial(int64_t patience_ns) override;
   void Close() override;
+  Card* card() override { return has_card_ ? this : nullptr; }
+
+  // Implements Card. Each frame is confirmed one delay after its arrival, unless the connection has
+  // failed by then. The other end can lose it nevertheless, if it is behind when that happens.
+  bool confirms_promptly() const override { return true; }
+  uint64_t ConfirmNextFrame() override { return forgotten_frames_ + kept_frames_.size() + 1; }
+  uint64_t confirmed_frames() const override;
+  bool HasNews() override { return false; }
+  CardRemains HandOver() override;
+  void GiveUp() override;
 
   // --- For FakeProvider and FakeNetwork ---
 
@@ -140,6 +151,13 @@ class FakeLink : public Link, public std::enable_shared_from_this<FakeLink> {
     Hold done;
   };
 
+  // A frame that the card may have to hand over.
+  struct KeptFrame {
+    std::string bytes;
+    int64_t confirmed_ns = kNever;
+  };
+
+  void ForgetConfirmedFrames();
   // Completes the first frame of gathered_, and releases its Hold.
   void ReadSegments();
   // Ends the use of the link.
@@ -160,6 +178,7 @@ class FakeLink : public Link, public std::enable_shared_from_this<FakeLink> {
   FakeNetwork* const network_;
   FakeProvider* const provider_;
   const LinkKind kind_;
+  const bool has_card_;
   const std::string local_address_;
   const std::string remote_address_;
   FakeNetwork::Path* const out_;
@@ -184,6 +203,11 @@ class FakeLink : public Link, public std::enable_shared_from_this<FakeLink> {
   std::vector<FakeBuffer*> building_;
   std::vector<FakeBuffer*> pending_;
   std::deque<Gathered> gathered_;
+  std::deque<KeptFrame> kept_frames_;
+  uint64_t forgotten_frames_ = 0;  // Those before kept_frames_.
+  uint64_t travelled_frames_ = 0;
+  int64_t broken_ns_ = kNever;
+  bool may_hand_over_ = false;    // True during OnLinkDown of a link with a card.
   std::unique_ptr<FakeTcp> tcp_;  // nullptr without FakeNetwork::SetTcp.
   size_t unsent_bytes_max_ = 128 * 1024;
   size_t taken_bytes_ = 0;  // The part of the first pending frame that TCP has.

@@ -252,6 +252,27 @@ int FakeProvider::Poll(int64_t deadline_ns) {
   return 1;
 }
 
+std::vector<FakeProvider::Due>::iterator FakeProvider::FindDueFrame(const FakeLink* link) {
+  auto first = due_.end();
+  for (auto due = due_.begin(); due != due_.end(); ++due) {
+    const Event& event = slots_[due->slot];
+    if (event.kind != EventKind::kFrame || event.link.get() != link) continue;
+    if (due->at_ns <= clock_->NowNs() && (first == due_.end() || *first < *due)) first = due;
+  }
+  return first;
+}
+
+void FakeProvider::DeliverDueFrames(const FakeLink* link) {
+  for (auto due = FindDueFrame(link); due != due_.end(); due = FindDueFrame(link)) {
+    const Event event = std::exchange(slots_[due->slot], Event());
+    free_slots_.push_back(due->slot);
+    due_.erase(due);
+    std::make_heap(due_.begin(), due_.end());
+    Handle(event);
+    event.buffer->Unref();
+  }
+}
+
 void FakeProvider::Handle(const Event& event) {
   switch (event.kind) {
     case EventKind::kAccept:

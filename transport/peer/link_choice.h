@@ -44,7 +44,17 @@ class LinkChoice {
 
   // Chooses again. Must be called when links come and go, and when epochs change. `rdma_not_made`
   // means that an attempt to make an RDMA link has failed.
-  void Update(bool rdma_not_made = false);
+  void Update(bool rdma_not_made = false) {
+    LinkFacts events;
+    events.rdma_not_made = rdma_not_made;
+    Choose(events);
+  }
+  // Chooses again, because the RDMA link continues on gRPC. See LinkFacts::rdma_suspected.
+  void OnCarriedOver(bool suspected) {
+    LinkFacts events;
+    events.rdma_suspected = suspected;
+    Choose(events);
+  }
   // Chooses again if the last choice was made for a limited time, which has ended.
   void UpdateIfDue() {
     if (selection_.again_ns != 0 && turn_->now_ns() >= selection_.again_ns) Update();
@@ -92,6 +102,13 @@ class LinkChoice {
   const PathTable& paths() const { return paths_; }
 
  private:
+  // Adds the present state to `facts`, which describe an event, and chooses.
+  void Choose(LinkFacts facts);
+  void OnAttempt() {
+    LinkFacts events;
+    events.rdma_requested = true;
+    if (selection_.attempts_for_proof > 0) Choose(events);
+  }
   bool RdmaInUse() const;
   // Passes a PONG to the SlowRdmaCheck, and leaves RDMA if its path is slow.
   void CheckSlowRdma();

@@ -18,7 +18,7 @@
 namespace hawser {
 
 // The links of a peer. Entries can be null.
-using PeerLinks = std::array<Session*, 3>;
+using PeerLinks = std::array<Session*, 4>;
 
 // Exchanges FENCE, START and SWITCH with the peer, in both directions.
 //
@@ -61,9 +61,12 @@ class StreamEpochs {
   void OnOtherProcess();
   // Returns true if an epoch uses `link`, or has to be settled on it.
   bool Uses(const Session* link) const {
+    return SendsOn(link) || receive_.live() == link || receive_.next() == link;
+  }
+  // Returns true if the end of `link` would end the sending direction.
+  bool SendsOn(const Session* link) const {
     return (!send_.closed() && sending() == link) ||
-           (send_.state() == SendState::kSwitching && send_.previous().link == link) ||
-           receive_.live() == link || receive_.next() == link;
+           (send_.state() == SendState::kSwitching && send_.previous().link == link);
   }
 
   // --- Receiving ---

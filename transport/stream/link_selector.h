@@ -38,9 +38,11 @@ struct LinkFacts {
   bool rdma_slow = false;       // The RDMA path has become slow while it was used (SlowRdmaCheck).
   LinkMeasure grpc;
   LinkMeasure rdma;
-  bool rdma_not_made = false;  // An attempt to make an RDMA link has failed.
-  bool other_path = false;     // After a failure, RDMA can be tried on another path at once.
-  uint32_t random = 0;         // A random number for jitter.
+  bool rdma_not_made = false;   // An attempt to make an RDMA link has failed.
+  bool rdma_suspected = false;  // Only a short silence has ended the RDMA link that is not up now.
+  bool rdma_requested = false;  // One of the two nodes has begun an attempt to make an RDMA link.
+  bool other_path = false;      // After a failure, RDMA can be tried on another path at once.
+  uint32_t random = 0;          // A random number for jitter.
 };
 
 // The result of a choice.
@@ -64,6 +66,9 @@ struct LinkSelection {
   int64_t quarantined_until_ns = 0;
   std::array<int64_t, kFlapsMax> losses_ns{};  // When RDMA was lost, in ascending order.
   int losses = 0;
+  // How many further attempts to make a link prove that the last loss was no false alarm; 0 if it
+  // needs no proof.
+  int attempts_for_proof = 0;
 };
 
 // Returns the choice that follows `was`. Has no side effects.

@@ -67,6 +67,14 @@ constexpr Table kTables[kMachineCount] = {
          {"moving", To(0, 2)},
          {"ended", 0},
      }},
+    {"card_watch",
+     {
+         {"off", To(1, 2)},
+         {"resting", To(0, 2)},
+         {"awaits_ack", To(0, 1, 3)},
+         {"awaits_card", To(0, 1, 2, 4)},
+         {"awaits_grpc", To(0, 1, 2, 3)},
+     }},
 };
 
 }  // namespace

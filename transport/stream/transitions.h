@@ -10,15 +10,16 @@ namespace hawser {
 
 // The state machines. docs/architecture.md describes their states in "State machines".
 enum class Machine : uint8_t {
-  kPeer,      // PeerState.
-  kSession,   // SessionState.
-  kSend,      // SendState.
-  kReceive,   // ReceiveState.
-  kSelector,  // SelectorState.
-  kTransfer,  // TransferState.
+  kPeer,       // PeerState.
+  kSession,    // SessionState.
+  kSend,       // SendState.
+  kReceive,    // ReceiveState.
+  kSelector,   // SelectorState.
+  kTransfer,   // TransferState.
+  kCardWatch,  // CardWatch::State.
 };
 
-inline constexpr int kMachineCount = 6;
+inline constexpr int kMachineCount = 7;
 inline constexpr int kStatesMax = 8;
 
 const char* MachineName(Machine machine);

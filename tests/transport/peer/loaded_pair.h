@@ -19,6 +19,8 @@ namespace hawser {
 // expects that their bytes are right, and that their order is.
 class LoadedPair {
  public:
+  static constexpr int64_t kForGoodMs = 1000000;
+
   static std::string Rdma(NodeId id) { return FakeAddress(id) + "/rdma"; }
 
   // Connects the nodes, and waits until both send on RDMA.
@@ -61,12 +63,12 @@ class LoadedPair {
     RunUntil([] { return false; }, ms);
   }
 
-  // Makes the frames of one direction of RDMA wait, or lets them continue.
-  void Stall(NodeId from, bool stalled) {
-    cluster.network.Stall(Rdma(from), Rdma(3 - from), stalled);
+  // Makes one direction of the current RDMA link deliver nothing for `ms`, without a notice.
+  void Silence(NodeId from, int64_t ms = kForGoodMs) {
+    cluster.network.HoldUp(Rdma(from), Rdma(3 - from), cluster.network.now_ns() + ms * kMs);
   }
-  void StallBoth(bool stalled) {
-    for (const NodeId from : {1, 2}) Stall(from, stalled);
+  void SilenceBoth(int64_t ms = kForGoodMs) {
+    for (const NodeId from : {1, 2}) Silence(from, ms);
   }
 
   bool BothUse(LinkKind link) const {

@@ -128,6 +128,7 @@ TEST_F(PeerDrainTest, DrainingEndsAfterHelloTimeoutIfPeerDoesNotFinish) {
 }
 
 TEST_F(PeerDrainTest, UpdatePeerCancelsDraining) {
+  cluster_.network.set_has_cards(false);  // They would take the sudden delay for a failure.
   Open();
   cluster_.network.SetDelay(FakeAddress(2) + "/rdma", FakeAddress(1) + "/rdma", 20 * kMs);
   SendSome(a_, 2, 10);

@@ -511,8 +511,10 @@ TEST(PeerGapCasesTest, PauseOfThePeerMovesNoLink) {
   EXPECT_EQ(pair.connects(), 1u);
 }
 
+// Leaving the link would lose messages, because it cannot be carried over.
 TEST(PeerGapCasesTest, RdmaLinkThatRecoversAfterTheMoveIsKept) {
   FakeCluster cluster;
+  cluster.network.set_has_cards(false);
   FakeNodeParts parts;
   parts.rdma_ports = 1;
   FakeNode* const a = cluster.Add(FakeOptions(1), parts);

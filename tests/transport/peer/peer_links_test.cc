@@ -127,6 +127,7 @@ TEST_F(PeerLinksTest, MessagesUseGrpcWhileRdmaIsDown) {
 
 // Only node 1 notices that the link has failed. It asks node 2 to send a FENCE.
 TEST_F(PeerLinksTest, FailureNoticedByOneNodeSettlesMessages) {
+  cluster_.network.set_has_cards(false);
   Open();
   cluster_.network.RefuseDials(Rdma(2), true);
   SendSome(10);

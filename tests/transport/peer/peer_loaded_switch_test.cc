@@ -36,7 +36,7 @@ TEST(LoadedSwitchTest, AppendsThatWaitAtFollowerDoNotDelayFallback) {
     pair.handler_ns = 5 * kMs;
     ASSERT_NO_FATAL_FAILURE(pair.Open());
     pair.RunFor(phase_ms);
-    pair.Stall(1, true);
+    pair.Silence(1);
     EXPECT_TRUE(pair.RunUntil([&] { return pair.BothUse(LinkKind::kGrpc); }, 450)) << phase_ms;
   }
 }

@@ -91,7 +91,7 @@ TEST_F(PeerStatusTest, BothLinksShowAddressRoundTripAndCredit) {
 }
 
 TEST_F(PeerStatusTest, UnacknowledgedAppendsAreShownAsInFlight) {
-  cluster_.network.SetDelay(Rdma(1), Rdma(2), 40 * kMs);
+  b_->Spend(40 * kMs);
   Append(3);
   cluster_.RunFor(30);
   const PeerStatus a = A();
@@ -150,7 +150,13 @@ TEST_F(PeerStatusTest, ReasonForMissingRdmaIsEmptyWhileRdmaWorks) {
   EXPECT_EQ(b_->Describe(1).rdma_text, "");
 }
 
-TEST_F(PeerStatusTest, RetriesResetNeitherTheCauseNorTheAgeOfTheLink) {
+// The RDMA link cannot be carried over, so a fallback ends with the start of new epochs.
+class FencedFallbackStatusTest : public PeerStatusTest {
+ protected:
+  FencedFallbackStatusTest() { cluster_.network.set_has_cards(false); }
+};
+
+TEST_F(FencedFallbackStatusTest, RetriesResetNeitherTheCauseNorTheAgeOfTheLink) {
   cluster_.network.SetDelay(FakeAddress(1), FakeAddress(2), 10 * kMs);
   cluster_.network.RefuseDials(Rdma(2), true);
   cluster_.network.Cut(Rdma(1), Rdma(2));
@@ -166,7 +172,7 @@ TEST_F(PeerStatusTest, RetriesResetNeitherTheCauseNorTheAgeOfTheLink) {
   EXPECT_LT(A().selector_since_ms, 900);
 }
 
-TEST_F(PeerStatusTest, CostOfAFallbackIncludesTheTimeToNoticeIt) {
+TEST_F(FencedFallbackStatusTest, CostOfAFallbackIncludesTheTimeToNoticeIt) {
   EXPECT_EQ(A().last_fallback.number, 0u);
   cluster_.network.SetDelay(Rdma(1), Rdma(2), 10000 * kMs);
   cluster_.network.SetDelay(Rdma(2), Rdma(1), 10000 * kMs);
@@ -180,7 +186,7 @@ TEST_F(PeerStatusTest, CostOfAFallbackIncludesTheTimeToNoticeIt) {
   EXPECT_LE(std::abs(fallback.pause_us / 1000 - (cluster_.now_ms() - begin_ms)), 1);
 }
 
-TEST_F(PeerStatusTest, OutageThatBeginsOnRdmaIsNotShownAsFallback) {
+TEST_F(FencedFallbackStatusTest, OutageThatBeginsOnRdmaIsNotShownAsFallback) {
   cluster_.network.SetDelay(FakeAddress(2), FakeAddress(1), 10 * kMs);
   cluster_.network.Cut(Rdma(1), Rdma(2));
   ASSERT_TRUE(cluster_.RunUntil([&] { return A().fallbacks == 1; }));

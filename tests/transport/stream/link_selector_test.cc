@@ -202,6 +202,21 @@ TEST_F(LinkSelectorTest, StreamsThatEndOnRdmaFirstCauseNoQuarantine) {
   }
 }
 
+TEST_F(LinkSelectorTest, SuspectedFailureCountsOnlyIfNextAttemptFails) {
+  for (const int attempts : {1, 2}) {
+    for (uint32_t i = 0; i < tuning_.rdma_flaps_max; ++i) {
+      GoOnRdma();
+      facts_.rdma_suspected = true;
+      LoseRdma();
+      facts_.rdma_suspected = false;
+      facts_.rdma_requested = true;
+      for (int attempt = 0; attempt < attempts; ++attempt) Step(tuning_.rdma_retry_ms_max);
+      facts_.rdma_requested = false;
+    }
+    EXPECT_EQ(choice_.state == SelectorState::kQuarantined, attempts == 2);
+  }
+}
+
 TEST_F(LinkSelectorTest, RareFailuresOfRdmaCauseNoQuarantine) {
   GoOnRdma();
   for (int i = 0; i < 10; ++i) {

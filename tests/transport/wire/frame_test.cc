@@ -90,7 +90,7 @@ TEST(FrameTest, OtherWireVersionIsRejected) {
 }
 
 TEST(FrameTest, ReservedTypesAreRejected) {
-  for (const int type : {0, 11, 12, 13, 14}) {
+  for (const int type : {0, 12, 13, 14}) {
     for (const int lane : {2, 3}) {
       std::string frame = Frame(HeaderOf(FrameType::kAck), std::string(48, 'x'));
       frame[0] = static_cast<char>(kWireVersion << 4 | type);

@@ -233,7 +233,7 @@ TEST_F(WireFormatTest, TablesContainEveryFrameTypeAndCloseReason) {
       }
     }
   }
-  EXPECT_EQ(types.size(), 11u);
+  EXPECT_EQ(types.size(), 12u);
   for (const auto& [number, name] : types) {
     EXPECT_EQ(name, absl::AsciiStrToUpper(FrameTypeName(static_cast<FrameType>(number))));
   }

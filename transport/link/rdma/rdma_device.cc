@@ -5,6 +5,7 @@
 #include <cstring>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
 #include "base/log.h"
@@ -128,6 +129,12 @@ absl::StatusOr<std::unique_ptr<RdmaDevice>> RdmaDevice::Open(Verbs* verbs, const
   }
   device->requests_max_ = static_cast<uint32_t>(attributes.max_qp_wr);
   device->segments_max_ = static_cast<uint32_t>(std::max(attributes.max_sge, 1));
+  // iWARP may complete a send that its own TCP has only accepted. Soft-RoCE needs a core at both
+  // ends, and has no vendor id on old kernels.
+  constexpr uint32_t kSoftRoceVendor = 0xffffff;
+  device->confirms_promptly_ = context->device->transport_type != IBV_TRANSPORT_IWARP &&
+                               attributes.vendor_id != kSoftRoceVendor &&
+                               !absl::StartsWith(device->name(), "rxe");
   device->pd_ = verbs->AllocPd(context);
   if (device->pd_ == nullptr) return VerbsError("allocate a protection domain", errno);
   return device;

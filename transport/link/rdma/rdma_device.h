@@ -134,6 +134,8 @@ class RdmaDevice {
   uint32_t requests_max() const { return requests_max_; }
   // Returns how many memory segments one request may have.
   uint32_t segments_max() const { return segments_max_; }
+  // See Card::confirms_promptly.
+  bool confirms_promptly() const { return confirms_promptly_; }
   // The size of inline data to request for a queue pair. Reduced when the device refuses a size.
   uint32_t inline_bytes() const { return inline_bytes_; }
   void set_inline_bytes(uint32_t bytes) { inline_bytes_ = bytes; }
@@ -154,6 +156,7 @@ class RdmaDevice {
   ibv_pd* pd_ = nullptr;
   uint32_t requests_max_ = 0;
   uint32_t segments_max_ = 1;
+  bool confirms_promptly_ = false;
   uint32_t inline_bytes_ = 220;
   HostRegions host_regions_;
 };

@@ -243,9 +243,12 @@ class RdmaGatherEndTest : public RdmaGatherTest {
 };
 
 TEST_F(RdmaGatherEndTest, HoldsAreReleasedAfterLinkLoss) {
+  const uint64_t before = nodes_->b.raft.messages;
   SendIntoTheVoid();
   ExpectAllBackAfterTheQueuePair();
-  EXPECT_EQ(nodes_->a.raft.outages, 1u);
+  EXPECT_EQ(nodes_->a.raft.outages, 0u);
+  EXPECT_EQ(nodes_->b.raft.messages, before + 4);
+  EXPECT_EQ(seen_, std::vector<std::string>{std::string(In(0, 90000))});
 }
 
 TEST_F(RdmaGatherEndTest, HoldsAreReleasedAfterPeerRemoval) {
@@ -285,7 +288,9 @@ TEST_F(RdmaGatherEndTest, UnregisteringMemoryInUseFailsLink) {
   nodes_->a.rdma->host_memory()->Remove(place_);
   for (int i = 0; i < 10000 && holds_.released() < 1; ++i) nodes_->Turns(100);
   EXPECT_EQ(holds_.released(), 1);
-  EXPECT_EQ(nodes_->a.raft.outages, 1u);
+  for (int i = 0; i < 10000 && nodes_->a.Status().disconnects == 0; ++i) nodes_->Turns(100);
+  EXPECT_EQ(nodes_->a.Status().fallbacks, 1u);
+  EXPECT_EQ(nodes_->a.raft.outages, 0u);
 }
 
 TEST_F(RdmaGatherTest, LargeEntryWithoutHoldIsCopiedOnce) {

@@ -74,7 +74,8 @@ TEST_F(RdmaHostsTest, ListenerFollowsAddressToInterfaceThatWasMadeAgain) {
 TEST_F(RdmaHostsTest, LinkReturnsAfterFailoverOfBondAtDialer) {
   ASSERT_TRUE(ReachesRdma());
   nodes_.a.nic->Move(host_a_, /*notify=*/true);
-  ASSERT_TRUE(RunUntil([this] { return nodes_.a.Status().disconnects == 1; }, 10));
+  ASSERT_TRUE(RunUntil([this] { return !nodes_.a.Status().links[1].up; }, 10));
+  ASSERT_TRUE(RunUntil([this] { return nodes_.a.Status().disconnects == 1; }, 50));
   ASSERT_TRUE(ReachesRdma()) << nodes_.a.Status().rdma_text;
   ExpectTrafficOnRdma();
 }

@@ -1,0 +1,283 @@
+// Tests that the frames of a failed RDMA link continue on gRPC, and when a node decides so.
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <string>
+#include <tuple>
+
+#include "tests/transport/peer/loaded_pair.h"
+
+namespace hawser {
+namespace {
+
+using ::testing::HasSubstr;
+
+enum class Fault { kSilent, kOut, kIn, kErrorAtLeader, kErrorAtFollower };
+
+void Inject(Fault fault, LoadedPair* pair) {
+  if (fault == Fault::kSilent || fault == Fault::kOut) pair->Silence(1);
+  if (fault == Fault::kSilent || fault == Fault::kIn) pair->Silence(2);
+  if (fault < Fault::kErrorAtLeader) return;
+  const NodeId first = fault == Fault::kErrorAtLeader ? 1 : 2;
+  pair->cluster.network.Cut(LoadedPair::Rdma(first), LoadedPair::Rdma(3 - first), 0, 1000 * kMs,
+                            /*late=*/true);
+}
+
+// The parameters are the fault, the size of an entry, and the number of outstanding appends.
+class CarryOverFaultTest : public ::testing::TestWithParam<std::tuple<Fault, size_t, int>> {};
+
+TEST_P(CarryOverFaultTest, CommitsPauseBrieflyAndNothingIsLost) {
+  LoadedPair pair;
+  ASSERT_NO_FATAL_FAILURE(pair.Open());
+  pair.entry_bytes = std::get<1>(GetParam());
+  pair.cluster.network.RefuseDials(LoadedPair::Rdma(2), true);
+  pair.window = std::get<2>(GetParam());
+  pair.RunFor(10);
+  Inject(std::get<0>(GetParam()), &pair);
+  pair.RunFor(40);
+  EXPECT_TRUE(pair.BothUse(LinkKind::kGrpc));
+  EXPECT_LE(pair.longest_pause_ns, 28 * kMs);
+  pair.ExpectNoLoss();
+  for (const PeerStatus& status : {pair.leader->Describe(2), pair.follower->Describe(1)}) {
+    EXPECT_EQ(status.fallbacks, 1u);
+    EXPECT_EQ(status.last_fallback.number, 1u);
+    EXPECT_EQ(status.last_fallback.messages_lost, 0u);
+    EXPECT_EQ(status.disconnects, 1u) << "the carried link has ended";
+  }
+}
+
+INSTANTIATE_TEST_SUITE_P(Faults, CarryOverFaultTest,
+                         ::testing::Combine(::testing::Values(Fault::kSilent, Fault::kOut,
+                                                              Fault::kIn, Fault::kErrorAtLeader,
+                                                              Fault::kErrorAtFollower),
+                                            ::testing::Values(100, 100000),
+                                            ::testing::Values(1, 16)));
+
+class CarryOverTest : public ::testing::Test, public LoadedPair {
+ protected:
+  // Fails RDMA, and lets the leader begin to carry its frames over, which do not arrive yet.
+  void BeginCarryOver() {
+    ASSERT_NO_FATAL_FAILURE(Open());
+    window = 8;
+    RunFor(5);
+    SilenceBoth();
+    RunFor(3);
+    cluster.network.Stall(FakeAddress(1), FakeAddress(2), true);
+    Inject(Fault::kErrorAtLeader, this);
+    RunFor(1);
+    ASSERT_FALSE(leader->Describe(2).links[1].up);
+    ASSERT_GT(leader->Describe(2).ledger.in_flight.messages, 0u);
+  }
+  void ResumeGrpc() { cluster.network.Stall(FakeAddress(1), FakeAddress(2), false); }
+
+  void ExpectNoFallback() {
+    ExpectNoLoss();
+    EXPECT_TRUE(BothUse(LinkKind::kRdma));
+    EXPECT_EQ(leader->Describe(2).disconnects, 0u);
+  }
+  // Expects that RDMA is left, and that the leader's Raft hears of lost appends.
+  void ExpectReportedLoss() {
+    ASSERT_TRUE(RunUntil([&] { return leader->raft.unreachable > 0; }));
+    EXPECT_GT(leader->Describe(2).ledger.lost_total().messages, 0u);
+    responded = sent;
+    const uint64_t before = arrivals;
+    EXPECT_TRUE(RunUntil([&] { return arrivals > before + 20; }));
+  }
+};
+
+TEST_F(CarryOverTest, BothNodesShowTheCauseAndThePause) {
+  ASSERT_NO_FATAL_FAILURE(Open());
+  SilenceBoth();
+  RunFor(40);
+  for (const PeerStatus& status : {leader->Describe(2), follower->Describe(1)}) {
+    EXPECT_THAT(status.last_fallback.cause, HasSubstr("the card has confirmed nothing for 20 ms"));
+    EXPECT_THAT(status.rdma_text, HasSubstr(status.last_fallback.cause));
+    EXPECT_NEAR(status.last_fallback.pause_us, 23000, 3000);
+  }
+}
+
+TEST_F(CarryOverTest, FramesAreSplitForSmallGrpcFramesAndLittleCredit) {
+  for (Options* const options : {&leader_options, &follower_options}) {
+    options->tuning.grpc_frame_bytes_max = 8192;
+    options->receive_window_bytes = 256 * 1024;
+  }
+  entry_bytes = 300000;
+  window = 4;
+  ASSERT_NO_FATAL_FAILURE(Open());
+  SilenceBoth();
+  ASSERT_TRUE(RunUntil([&] { return BothUse(LinkKind::kGrpc); }, 100));
+  ExpectNoLoss();
+}
+
+TEST_F(CarryOverTest, FailureAtAnyMomentOfTheSwitchToRdmaLosesNothing) {
+  for (int64_t step = 0; step < 12; ++step) {
+    SCOPED_TRACE(step);
+    LoadedPair pair;
+    ASSERT_NO_FATAL_FAILURE(pair.Open());
+    for (const NodeId from : {1, 2}) {
+      pair.cluster.network.SetDelay(Rdma(from), Rdma(3 - from), kMs);
+      pair.cluster.network.SetDelay(FakeAddress(from), FakeAddress(3 - from), 2 * kMs);
+    }
+    pair.window = 4;
+    for (const LinkKind link : {LinkKind::kGrpc, LinkKind::kRdma}) {
+      pair.RunFor(50);
+      ASSERT_TRUE(pair.leader->PinLink(2, link).ok() && pair.follower->PinLink(1, link).ok());
+    }
+    pair.RunFor(step / 2);
+    Inject(step % 2 == 0 ? Fault::kSilent : Fault::kErrorAtFollower, &pair);
+    pair.RunFor(60);
+    pair.ExpectNoLoss();
+    EXPECT_LE(pair.longest_pause_ns, 50 * kMs);
+  }
+}
+
+TEST_F(CarryOverTest, RenewalMeanwhileLosesNothing) {
+  ASSERT_NO_FATAL_FAILURE(BeginCarryOver());
+  leader->ChangeCertificates();
+  RunFor(50);
+  ResumeGrpc();
+  RunFor(50);
+  ExpectNoLoss();
+}
+
+TEST_F(CarryOverTest, DrainMeanwhileLosesNothing) {
+  ASSERT_NO_FATAL_FAILURE(BeginCarryOver());
+  leader->DrainPeer(2);
+  RunFor(50);
+  ResumeGrpc();
+  ASSERT_TRUE(RunUntil([&] { return leader->Describe(2).reason == CloseReason::kDrained; }));
+  EXPECT_EQ(arrivals, sent);
+  EXPECT_EQ(leader->Describe(2).ledger.acknowledged.messages, sent);
+}
+
+TEST_F(CarryOverTest, StopMeanwhileIsReportedToThePeer) {
+  ASSERT_NO_FATAL_FAILURE(BeginCarryOver());
+  window = 0;
+  ResumeGrpc();
+  leader->Stop();
+  cluster.RunFor(10);
+  EXPECT_THAT(follower->raft.downs, ::testing::ElementsAre(CloseReason::kPeerStop));
+  EXPECT_EQ(arrivals, sent);
+}
+
+TEST_F(CarryOverTest, FailureOfGrpcMeanwhileIsReportedAsLoss) {
+  ASSERT_NO_FATAL_FAILURE(BeginCarryOver());
+  cluster.network.Cut(FakeAddress(1), FakeAddress(2));
+  ResumeGrpc();
+  ExpectReportedLoss();
+  EXPECT_EQ(leader->Describe(2).fallbacks, 0u);
+}
+
+// The follower is busy, so the frames are still in its card when that fails.
+TEST_F(CarryOverTest, ConfirmedFrameThatIsMissingIsReportedAsLoss) {
+  window = 8;
+  handler_ns = 5 * kMs;
+  ASSERT_NO_FATAL_FAILURE(Open());
+  cluster.network.Cut(Rdma(1), Rdma(2), 0, 1000 * kMs);
+  ExpectReportedLoss();
+  EXPECT_GT(leader->Describe(2).last_fallback.messages_lost, 0u);
+}
+
+TEST_F(CarryOverTest, PeerWithoutTheFeatureIsLeftOnlyWhenKeepalivesAreMissing) {
+  cluster.network.set_has_cards(false);
+  ASSERT_NO_FATAL_FAILURE(Open());
+  SilenceBoth();
+  EXPECT_FALSE(RunUntil([&] { return BothUse(LinkKind::kGrpc); }, 100));
+  ExpectReportedLoss();
+}
+
+TEST_F(CarryOverTest, WithoutQuickDetectionKeepalivesStartTheCarryOver) {
+  leader_options.tuning.rdma_silent_ms = follower_options.tuning.rdma_silent_ms = 0;
+  ASSERT_NO_FATAL_FAILURE(Open());
+  SilenceBoth();
+  EXPECT_FALSE(RunUntil([&] { return BothUse(LinkKind::kGrpc); }, 100));
+  EXPECT_TRUE(RunUntil([&] { return BothUse(LinkKind::kGrpc); }, 150));
+  ExpectNoLoss();
+}
+
+TEST_F(CarryOverTest, RdmaOnlyStreamWaitsForItsCard) {
+  leader_options.link_policy = LinkPolicy::kRdma;
+  ASSERT_NO_FATAL_FAILURE(Open());
+  SilenceBoth(80);
+  RunFor(200);
+  ExpectNoFallback();
+}
+
+TEST_F(CarryOverTest, StoppedOrSlowFollowerCausesNoFallback) {
+  ASSERT_NO_FATAL_FAILURE(Open());
+  follower->Spend(2000 * kMs);
+  for (window = 1; window < 80; ++window) RunFor(20);
+  for (const int64_t ms : {1, 15, 40, 150}) {
+    handler_ns = ms * kMs;
+    window = 8;
+    RunFor(1500);
+  }
+  ExpectNoFallback();
+}
+
+TEST_F(CarryOverTest, PausesOfTwelveMillisecondsCauseNoFallback) {
+  ASSERT_NO_FATAL_FAILURE(Open());
+  for (int i = 0; i < 60; ++i) {
+    handler_ns = i % 3 * 4 * kMs;
+    SilenceBoth(12);
+    RunFor(42 + i % 7);
+  }
+  ExpectNoFallback();
+}
+
+TEST_F(CarryOverTest, LongPathAndDeepQueueCauseNoFallback) {
+  cluster.network.SetBandwidth(Rdma(1), Rdma(2), 12500000);
+  cluster.network.SetBuffered(Rdma(1), Rdma(2), true);
+  for (const NodeId from : {1, 2}) cluster.network.SetDelay(Rdma(from), Rdma(3 - from), 20 * kMs);
+  for (const NodeId from : {1, 2}) {
+    cluster.network.SetDelay(FakeAddress(from), FakeAddress(3 - from), 25 * kMs);
+  }
+  entry_bytes = 200000;
+  ASSERT_NO_FATAL_FAILURE(Open());
+  for (const uint64_t appends : {1, 16}) {
+    window = appends;
+    RunFor(2000);
+  }
+  ExpectNoFallback();
+}
+
+TEST_F(CarryOverTest, OutageOfBothLinksThatTheCardSurvivesCausesNoFallback) {
+  ASSERT_NO_FATAL_FAILURE(Open());
+  SilenceBoth(60);
+  cluster.network.DropPackets(FakeAddress(1), FakeAddress(2), cluster.network.now_ns() + 60 * kMs);
+  RunFor(1000);
+  ExpectNoLoss();
+  EXPECT_EQ(leader->Describe(2).fallbacks, 0u);
+}
+
+TEST_F(CarryOverTest, OutageOfBothLinksEndsWhenGrpcRecoversFirst) {
+  ASSERT_NO_FATAL_FAILURE(Open());
+  SilenceBoth();
+  cluster.network.DropPackets(FakeAddress(1), FakeAddress(2), cluster.network.now_ns() + 400 * kMs);
+  RunFor(600);
+  ExpectNoLoss();
+  EXPECT_LE(longest_pause_ns, 500 * kMs);
+}
+
+TEST_F(CarryOverTest, FalseAlarmsCauseNoQuarantineButFailuresDo) {
+  leader_options.tuning.rdma_retry_ms_max = follower_options.tuning.rdma_retry_ms_max = 100;
+  ASSERT_NO_FATAL_FAILURE(Open());
+  for (const int64_t ms : {35, 400}) {
+    for (uint32_t i = 0; i < leader_options.tuning.rdma_flaps_max; ++i) {
+      ASSERT_TRUE(RunUntil([&] { return BothUse(LinkKind::kRdma); }));
+      SilenceBoth();
+      cluster.network.RefuseDials(Rdma(2), true);
+      RunFor(ms);
+      EXPECT_TRUE(BothUse(LinkKind::kGrpc));
+      cluster.network.RefuseDials(Rdma(2), false);
+    }
+    for (const PeerStatus& status : {leader->Describe(2), follower->Describe(1)}) {
+      EXPECT_EQ(status.selector_state == SelectorState::kQuarantined, ms == 400);
+    }
+  }
+  ExpectNoLoss();
+}
+
+}  // namespace
+}  // namespace hawser
