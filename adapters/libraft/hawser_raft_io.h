@@ -43,6 +43,9 @@
  * create a segment or a snapshot stays in its cluster, and its writes wait. raft_close gives up
  * such a write when it has waited for 6 s. The server leaves if it lacks descriptors for a minute.
  *
+ * If raft_uv has failed to close a segment and would load it at wrong indexes, raft_init changes no
+ * file and returns RAFT_CORRUPT. Such a server must join again with an empty directory.
+ *
  * Snapshots. The leader and the follower each hold a snapshot in memory once, in addition to what
  * raft_uv needs to compress it. A transfer ends only if it makes no progress for libraft's
  * install_snapshot_timeout, so there is no need to change that. It continues after a lost

@@ -332,12 +332,19 @@ class StalledDiskTest : public FailingDiskTest {
     return node;
   }
 
+  // Waits until the reserve of `node` is so low that libraft refuses entries.
+  void AwaitRefusal(RaftNode* node) {
+    raft_set_capacity_threshold(node->server(), kThresholdKib);
+    EXPECT_TRUE(loop_.RunUntil([&] { return node->server()->capacity < kThresholdKib; }));
+  }
+
   static void SpeedUpClock(RaftNode* node) {
     static decltype(raft_io::time) usual;
     usual = DiskOf(node->io())->time;
     DiskOf(node->io())->time = [](raft_io* disk) { return 20 * usual(disk); };
   }
 
+  static constexpr uint16_t kThresholdKib = 4096;
   const std::string waiting_command_ = std::string(2560 * kDiskKib, 'w');
   std::optional<FileLimit> limit_;
 };
@@ -378,6 +385,43 @@ TEST_F(StalledDiskTest, ServerLeavesIfALeftoverSegmentBlocksAllRetries) {
   SpeedUpClock(node);
   ExpectWithdrawn(node, "cannot write the log: a segment has been unusable");
   ExpectRecovery(node);
+}
+
+TEST_F(StalledDiskTest, ServerLeavesIfALeftoverSegmentMakesItRefuseEntries) {
+  RaftNode* const node = StartAlone();
+  ASSERT_TRUE(std::ofstream(node->directory() + "/open-3").good());
+  std::filesystem::resize_file(node->directory() + "/open-3", settings_.segment_bytes);
+  Commit(node, 2, 2560 * kDiskKib);
+  AwaitRefusal(node);
+  SpeedUpClock(node);
+  ExpectWithdrawn(node, "cannot write the log: a segment has been unusable");
+  ExpectRecovery(node);
+}
+
+TEST_F(StalledDiskTest, ServerThatRefusesEntriesOnAFullDiskStays) {
+  RaftNode* const node = StartAlone();
+  raft_uv_set_disk_retry(DiskOf(node->io()), 100);
+  limit_.emplace(3072 * kDiskKib);
+  Commit(node, 2, 2560 * kDiskKib);
+  AwaitRefusal(node);
+  SpeedUpClock(node);
+  const raft_time end_ms = node->io()->time(node->io()) + 90'000;
+  ASSERT_TRUE(loop_.RunUntil([&] { return node->io()->time(node->io()) >= end_ms; }));
+  ASSERT_STREQ(hawser_raft_io_failure(node->io()), nullptr);
+  limit_.reset();
+  ASSERT_TRUE(loop_.RunUntil([&] { return node->server()->capacity >= kThresholdKib; }));
+  Commit(node, 1);
+}
+
+TEST_F(StalledDiskTest, SegmentDoesNotEndRightAfterAShortage) {
+  RaftNode* const node = StartAndLackDescriptorsUntil("writes are waiting for the disk");
+  raft_io* const disk = DiskOf(node->io());
+  static raft_time now_ms;
+  now_ms = disk->time(disk) + 1000;
+  disk->time = [](raft_io*) { return now_ms; };
+  EXPECT_FALSE(loop_.RunUntil([&] { return !results_.empty(); }, absl::Seconds(1)));
+  now_ms += 1000;
+  EXPECT_TRUE(loop_.RunUntil([&] { return results_ == std::vector<int>{0}; }));
 }
 
 TEST_F(StalledDiskTest, ServerClosesWhileAWriteWaits) {

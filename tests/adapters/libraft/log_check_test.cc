@@ -1,0 +1,276 @@
+// Lets raft_uv fail to close segments, and starts servers from sound and damaged directories.
+
+#include <atomic>
+#include <chrono>
+#include <filesystem>
+#include <fstream>
+#include <iterator>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "absl/strings/match.h"
+#include "adapters/libraft/hawser_raft_io.h"
+#include "base/little_endian.h"
+#include "gtest/gtest.h"
+#include "tests/adapters/libraft/file_hook.h"
+#include "tests/adapters/libraft/raft_cluster.h"
+#include "tests/support/loopback_address.h"
+#include "tests/support/test_directory.h"
+
+namespace hawser::libraft {
+namespace {
+
+namespace fs = std::filesystem;
+
+std::map<std::string, std::string> FilesIn(const std::string& directory) {
+  std::map<std::string, std::string> files;
+  for (const fs::directory_entry& entry : fs::directory_iterator(directory)) {
+    std::ifstream file(entry.path(), std::ios::binary);
+    files[entry.path().filename()].assign(std::istreambuf_iterator<char>(file), {});
+  }
+  return files;
+}
+
+// Calls raft_init. Expects that a refusal names its reason and the remedy, and changes no file.
+bool IsRefused(const std::string& directory) {
+  const std::map<std::string, std::string> before = FilesIn(directory);
+  TestLoop loop;
+  RaftIoOptions options;
+  options.transport.cluster_id = "test";
+  raft_io io = {};
+  raft_fsm fsm = {};
+  fsm.version = 1;
+  raft server = {};
+  EXPECT_EQ(InitRaftIo(&io, loop.get(), directory.c_str(), options), 0);
+  const int status = raft_init(&server, &io, &fsm, 1, NewLoopbackAddress().c_str());
+  if (status == 0) {
+    raft_close(&server, [](raft* closed) { CloseRaftIo(closed->io); });
+    EXPECT_TRUE(loop.RunUntil([&] { return io.impl == nullptr; }));
+    return false;
+  }
+  CloseRaftIo(&io);
+  EXPECT_EQ(status, RAFT_CORRUPT);
+  EXPECT_TRUE(absl::StrContains(raft_errmsg(&server), "was left open")) << raft_errmsg(&server);
+  EXPECT_TRUE(absl::EndsWith(raft_errmsg(&server), "join again with an empty directory"));
+  EXPECT_TRUE(FilesIn(directory) == before);
+  return true;
+}
+
+class UnclosedSegmentTest : public RaftClusterTest {
+ protected:
+  static constexpr size_t kSegmentBytes = 64 << 10;
+  static constexpr size_t kLargeBytes = 20 << 10;  // Three such commands fill a segment.
+
+  UnclosedSegmentTest() { settings_.segment_bytes = kSegmentBytes; }
+  void TearDown() override {
+    nodes_.clear();
+    SetFileHook(nullptr);
+  }
+
+  void StartCluster() {
+    MakeCluster(settings_);
+    leader_ = AwaitLeader();
+    follower_ = FollowerOf(leader_);
+#ifdef HAWSER_LIBRAFT_0_22
+    raft_set_capacity_threshold(leader_->server(), 0);
+#endif
+    Commit(leader_, 5);
+    ExpectAllApplied();
+  }
+
+  // Lets the follower lack a descriptor when it closes its next segment.
+  void FailNextClosing() {
+    static std::string directory;
+    static std::atomic<bool> has_failed;
+    directory = follower_->directory();
+    has_failed = false;
+    SetFileHook([](FileCall call, absl::string_view path) {
+      const bool matches =
+          call == FileCall::kOpenSegmentToClose && absl::StartsWith(path, directory);
+      return matches && !has_failed.exchange(true) ? int{UV_EMFILE} : 0;
+    });
+  }
+
+  std::string Failure() {
+    const char* const failure = hawser_raft_io_failure(follower_->io());
+    return failure == nullptr ? "" : failure;
+  }
+
+  // Commits commands until the follower has left or applied `count` of them.
+  void CommitInTurn(int count, size_t bytes) {
+    for (int i = 0; i < count; ++i) {
+      Commit(leader_, 1, bytes);
+      ASSERT_TRUE(loop_.RunUntil(
+          [&] { return follower_->applied().size() == commands_.size() || !Failure().empty(); }));
+    }
+  }
+
+  // Restarts the follower if its log permits, and compares the commands of all running servers.
+  void ExpectNoWrongCommand() {
+    follower_->Stop();
+    const bool is_refused = IsRefused(follower_->directory());
+    EXPECT_TRUE(is_refused);
+    if (!is_refused) follower_->Start();
+    Commit(leader_, 12);
+    ExpectAllApplied();
+  }
+
+  RaftNode::Settings settings_;
+  RaftNode* leader_ = nullptr;
+  RaftNode* follower_ = nullptr;
+};
+
+TEST_F(UnclosedSegmentTest, FullSegmentBeforeSnapshotsCausesNoWrongCommand) {
+  settings_.snapshot_threshold = 16;
+  settings_.snapshot_trailing = 2;
+  StartCluster();
+  FailNextClosing();
+  CommitInTurn(36, kLargeBytes);
+  EXPECT_NE(Failure(), "");
+  ExpectNoWrongCommand();
+}
+
+TEST_F(UnclosedSegmentTest, SegmentThatASnapshotEndsCausesNoWrongCommand) {
+  settings_.snapshot_threshold = 16;
+  settings_.snapshot_trailing = 2;
+  StartCluster();
+  FailNextClosing();
+  CommitInTurn(36, 24);
+  EXPECT_TRUE(absl::StrContains(Failure(), "cannot close the segment open-1")) << Failure();
+  ExpectNoWrongCommand();
+}
+
+TEST_F(UnclosedSegmentTest, RunningServerReportsTheDamageWithoutASnapshot) {
+  StartCluster();
+  FailNextClosing();
+  CommitInTurn(8, kLargeBytes);
+  EXPECT_TRUE(loop_.RunUntil([&] { return absl::StrContains(Failure(), "the log is damaged"); }));
+  follower_->Stop();
+  EXPECT_TRUE(IsRefused(follower_->directory()));
+}
+
+// Builds directories with the names and times of a server that has left no mark.
+class DirectoryCheckTest : public testing::Test {
+ protected:
+  void Write(const std::string& name, int age_ms, const std::string& content) {
+    directory_.Write(name, content);
+    fs::last_write_time(directory_.Path(name), now_ - std::chrono::milliseconds(age_ms));
+  }
+  void Closed(int first, int last, int age_ms = 60000) {
+    Write(absl::StrCat(absl::Dec(first, absl::kZeroPad16), "-", absl::Dec(last, absl::kZeroPad16)),
+          age_ms, "entries");
+  }
+  void Open(int counter, int age_ms = 0, uint64_t term = 2) {
+    std::string content(64, '\1');
+    StoreLittle(term, &content[24]);
+    Write(absl::StrCat("open-", counter), age_ms, content);
+  }
+  void Prepared(int counter) { Write(absl::StrCat("open-", counter), 0, std::string(64, '\0')); }
+  void Snapshot(int index) {
+    Write(absl::StrCat("snapshot-2-", index, "-1"), 0, "data");
+    Write(absl::StrCat("snapshot-2-", index, "-1.meta"), 0, "configuration");
+  }
+  void Mark(int counter, int index) {
+    fs::create_hard_link(directory_.Path(absl::StrCat("open-", counter)),
+                         directory_.Path(absl::StrCat("mark-", counter, "-", index)));
+  }
+  bool IsRefused() { return libraft::IsRefused(directory_.Path("")); }
+
+  TestDirectory directory_;
+  const fs::file_time_type now_ = fs::file_time_type::clock::now();
+};
+
+TEST_F(DirectoryCheckTest, SegmentsThatWaitForTheirClosingAreAccepted) {
+  Closed(1, 10, 0);
+  Open(9, 5000);
+  Open(10);
+  Prepared(11);
+  EXPECT_FALSE(IsRefused());
+}
+
+TEST_F(DirectoryCheckTest, InterruptedCloseIsAccepted) {
+  Closed(1, 10, 0);
+  Open(4, 100);
+  EXPECT_FALSE(IsRefused());
+  Prepared(7);
+  EXPECT_FALSE(IsRefused());
+}
+
+TEST_F(DirectoryCheckTest, SegmentsBeforeAnInstalledSnapshotAreAccepted) {
+  Closed(1, 10);
+  Snapshot(50);
+  Closed(51, 60);
+  Open(2);
+  EXPECT_FALSE(IsRefused());
+}
+
+TEST_F(DirectoryCheckTest, IncompleteSnapshotIsIgnored) {
+  Closed(1, 10);
+  Open(2);
+  Write("snapshot-3-50-1", 0, "data");
+  EXPECT_FALSE(IsRefused());
+}
+
+TEST_F(DirectoryCheckTest, MarkOfAnotherFileIsIgnored) {
+  Closed(1, 10);
+  Open(1);
+  Write("mark-1-5", 0, directory_.Read("open-1"));
+  EXPECT_FALSE(IsRefused());
+}
+
+TEST_F(DirectoryCheckTest, MarkedSegmentIsRefusedOnlyAfterATruncation) {
+  Closed(1, 10);
+  Closed(11, 20);
+  Open(3);
+  Prepared(4);
+  Mark(3, 21);
+  EXPECT_FALSE(IsRefused());
+  fs::remove(directory_.Path("0000000000000011-0000000000000020"));
+  EXPECT_TRUE(IsRefused());
+}
+
+TEST_F(DirectoryCheckTest, SegmentBeforeAMissingCounterIsRefused) {
+  Snapshot(50);
+  Closed(45, 60);
+  Open(2);
+  Prepared(6);
+  EXPECT_TRUE(IsRefused());
+  fs::remove(directory_.Path("open-6"));
+  Open(4);
+  EXPECT_TRUE(IsRefused());
+}
+
+TEST_F(DirectoryCheckTest, SegmentThatIsOlderThanTheWholeLogIsRefused) {
+  Snapshot(50);
+  Closed(45, 50, 3000);
+  Closed(51, 60, 0);
+  Open(2, 4000);
+  EXPECT_TRUE(IsRefused());
+}
+
+TEST_F(DirectoryCheckTest, SegmentOfAGapIsRefused) {
+  Closed(1, 10);
+  Open(2, 100);
+  Closed(21, 30, 0);
+  Snapshot(25);
+  EXPECT_TRUE(IsRefused());
+}
+
+TEST_F(DirectoryCheckTest, SegmentBetweenTheLogAndASnapshotIsRefused) {
+  Closed(1, 10);
+  Open(2);
+  Prepared(3);
+  Snapshot(50);
+  EXPECT_TRUE(IsRefused());
+}
+
+TEST_F(DirectoryCheckTest, SegmentOfATermBeforeTheSnapshotIsRefused) {
+  Open(2, 0, 1);
+  Prepared(3);
+  Snapshot(50);
+  EXPECT_TRUE(IsRefused());
+}
+
+}  // namespace
+}  // namespace hawser::libraft
