@@ -43,8 +43,9 @@ def problems() -> list[str]:
               for label in query(rf'attr(tags, "\bcompiles\b", tests(//...)) - ({compiling})')]
     # Patterns do not match tests that have the tag "manual".
     manual = query(r'attr(tags, "\bmanual\b", tests(//...))')
-    found += [f"{label} has the tag manual, but does not run in the virtual machine"
-              for label in manual - lines_of("tools/vm/checks.py", "--list")]
+    named = lines_of("tools/vm/checks.py", "--list") | set(parts.THREADED_TESTS)
+    found += [f"{label} has the tag manual, but runs neither in the virtual machine nor in tsan"
+              for label in manual - named]
     found += [f"{label} runs only with sanitizers, but has a tag that excludes them"
               for label in query(r'attr(tags, "\bsanitized\b", '
                                  r'attr(tags, "\b(once|optimized)\b", tests(//...)))')]

@@ -120,8 +120,9 @@ def patterns_of(parts: list[Part]) -> list[str]:
 
 
 # The tests that always run with ThreadSanitizer: whole nodes on both links, which several threads
-# call, and the C interface.
+# call, the C interface, and races that ThreadSanitizer must report.
 THREADED_TESTS = [
+    "//tests/base:sanitizer_defaults_test",
     "//tests/adapters/c:c_content_test", "//tests/adapters/c:c_turn_test",
     "//tests/integration:api_program_test", "//tests/integration:threads_test",
     # Nodes on the card have gRPC links too. AddressSanitizer skips some cases of admin_http.
