@@ -16,6 +16,7 @@ def minutes(seconds: float) -> str:
 class Results:
     """The number of passed cases, lines for failed and skipped cases, and the times taken."""
     in_ci: bool
+    release: bool = False
     passed: int = 0
     failed: list[str] = field(default_factory=list)
     skipped: list[str] = field(default_factory=list)
@@ -29,7 +30,7 @@ class Results:
                 self.passed += 1
             elif case.outcome != "skipped":
                 self.failed.append(line)
-            elif skips.is_allowed(step, case.name, case.reason, self.in_ci):
+            elif skips.is_allowed(step, case.name, case.reason, self.in_ci, self.release):
                 self.skipped.append(line)
             else:
                 self.failed.append(f"{line} (a skip that is not in tools/ci/skips.py)")

@@ -119,8 +119,8 @@ def run_step(step: Step, results: Results) -> list[Case]:
     return [Case(step.name, "passed" if code == 0 else "failed", reason_of(code))]
 
 
-def run_steps(steps: list[Step]) -> Results:
-    results = Results(in_ci=bool(os.environ.get("CI")))
+def run_steps(steps: list[Step], release: bool = False) -> Results:
+    results = Results(in_ci=bool(os.environ.get("CI")), release=release)
     for number, step in enumerate(steps, 1):
         print(f"== step {number} of {len(steps)}: {step.name}", flush=True)
         started = time.monotonic()
@@ -158,7 +158,7 @@ def main() -> int:
         return 0
     started = time.monotonic()
     try:
-        results = run_steps(steps)
+        results = run_steps(steps, arguments.release)
     except KeyboardInterrupt:
         print("interrupted", file=sys.stderr)
         return 130

@@ -15,7 +15,6 @@ ALLOWED = (
     # NuRaft is in no package. `tools/test nuraft` takes a copy that the user provides.
     Skip("tests", "//tests/adapters/nuraft:*", "NuRaft is in no package; *"),
     Skip("tests", "//tests/adapters/nuraft:nuraft_test *", "HAWSER_NURAFT_SOURCE is not set"),
-    Skip("tests", "//tests/adapters/nuraft:nuraft_test *", "needs version 14, *"),
 
     # Releases up to 0.3.0 do not compile with NuRaft 3.0.0, and the oldest one lacks raft-rs.
     Skip("tests", "//tests/adapters/nuraft:*", "release * does not support this nuraft"),
@@ -39,7 +38,21 @@ ALLOWED = (
     Skip("?san", "//tests/transport[/:]*", "sanitizers *"),
     Skip("?san", "//tests/transport:paused_sender_test *",
          "a paused thread can hold locks of a sanitizer"),
+)
+
+# Only a release checks the types of objects, for which the sanitizer opens a pipe. The optimized
+# build and ThreadSanitizer then run these cases.
+ALLOWED_FOR_A_RELEASE = (
     Skip("asan", "//tests/integration:admin_http*", "this sanitizer needs descriptors"),
+)
+
+# What another system, a container, a user without root or a shallow clone can lack. CI must have
+# all of it.
+ALLOWED_OUTSIDE_OF_CI = (
+    Skip("*", "*", "this machine has no IPv6"),
+    Skip("*", "*", "*cannot create network namespaces*"),
+    Skip("*", "*", "cannot count *"),
+    Skip("*", "*", "the repository lacks the commit *"),
 
     # Other compilers and processors need other instructions.
     Skip("tests", "//tests/costs:costs_test *", "no table of costs for *"),
@@ -47,17 +60,11 @@ ALLOWED = (
     # Debian 13 has only later versions, which have other findings.
     Skip("clang-format", "clang-format", "needs version 14, *"),
     Skip("clang-tidy", "clang-tidy", "needs version 14, *"),
-)
-
-# What a container, a user without root or a shallow clone can lack. CI must have all of it.
-ALLOWED_OUTSIDE_OF_CI = (
-    Skip("*", "*", "this machine has no IPv6"),
-    Skip("*", "*", "*cannot create network namespaces*"),
-    Skip("*", "*", "cannot count *"),
-    Skip("*", "*", "the repository lacks the commit *"),
+    Skip("tests", "//tests/adapters/nuraft:nuraft_test *", "needs version 14, *"),
 )
 
 
-def is_allowed(step: str, case: str, reason: str, in_ci: bool) -> bool:
-    allowed = ALLOWED if in_ci else ALLOWED + ALLOWED_OUTSIDE_OF_CI
+def is_allowed(step: str, case: str, reason: str, in_ci: bool, release: bool = False) -> bool:
+    allowed = (*ALLOWED, *(() if in_ci else ALLOWED_OUTSIDE_OF_CI),
+               *(ALLOWED_FOR_A_RELEASE if release else ()))
     return any(all(map(fnmatch.fnmatchcase, (step, case, reason), skip)) for skip in allowed)
