@@ -152,8 +152,11 @@ class RaftRs(Cluster):
     soak_flags, soak_properties = ("--seed=32",), "TLS.*memory_bytes_max"
     variables = {"MEMBER_NODES": ",".join(map(network.address_of_host, (1, 2, 3)))}
 
-    # Snapshots travel beside the earlier release. snapshot_slow needs a large one, but this member
-    # makes a new snapshot for each attempt, and only the first is large.
+    def test_each_member_catches_up_from_a_snapshot(self) -> None:
+        # snapshot_slow needs a large snapshot for each attempt, but this member makes a new one
+        # each time, and only the first is large.
+        self.situations("other_version", "--other", self.prefix, self.member)
+
     def test_shutdown(self) -> None:
         self.situations("shutdown_leader_slow_link")
 
