@@ -34,8 +34,8 @@ class ServiceTest(unittest.TestCase):
         self.service = Service(["write", "length"], 10, now=0)
         self.faults = Disturbances()
 
-    def check(self, now: float) -> None:
-        self.service.check(self.faults.calm_since("abc", "a", now), now)
+    def check(self, now: float, has_slow_snapshot: bool = False) -> None:
+        self.service.check(self.faults.calm_since("abc", "a", now), now, has_slow_snapshot)
 
     def test_each_kind_of_request_must_succeed(self) -> None:
         self.service.record_success("write", 9)
@@ -43,9 +43,38 @@ class ServiceTest(unittest.TestCase):
         self.assertRaisesRegex(Stalled, "`length`", self.check, 11)
 
     def test_slow_snapshot_gets_a_limited_time(self) -> None:
-        self.service.allow_slow_snapshot()
-        self.check(18)
-        self.assertRaisesRegex(Stalled, "last 18 s", self.check, 19)
+        for now in range(19):
+            self.check(now, has_slow_snapshot=True)
+        self.assertRaisesRegex(Stalled, "last 18 s", self.check, 19, True)
+
+    def test_snapshot_excuses_only_its_own_time(self) -> None:
+        for now in range(14):
+            self.check(now, has_slow_snapshot=now in (2, 3, 7))
+        self.assertRaisesRegex(Stalled, "last 13 s", self.check, 14)
+
+    def test_snapshot_before_an_outage_excuses_nothing(self) -> None:
+        self.check(9, has_slow_snapshot=True)
+        for request in ("write", "length"):
+            self.service.record_success(request, 9)
+        self.check(19)
+        self.assertRaisesRegex(Stalled, "last 10 s", self.check, 20)
+
+    def test_only_member_without_a_fault_behind_a_snapshot_awaits_one(self) -> None:
+        with mock.patch.object(Watcher, "_run"):
+            watcher = Watcher(mock.Mock(members=["a", "b"]), Commands(), 1)
+            watcher.close()
+
+        def awaits_after(name: str, applied: int) -> bool:
+            watcher._on_response(name, None, "status", ["ok", "0", "1", str(applied)])
+            return watcher.awaits_snapshot()
+
+        self.assertFalse(awaits_after("a", 50))
+        watcher.snapshots.record_snapshot("a")
+        self.assertTrue(awaits_after("a", 60))
+        watcher.disturbances.begin("b", silences=True)
+        self.assertFalse(awaits_after("a", 90))
+        watcher.disturbances.end("b", True, now=0)
+        self.assertEqual([True, False], [awaits_after("b", 59), awaits_after("b", 60)])
 
     def test_responses_that_come_later_and_later_are_an_outage(self) -> None:
         with self.assertRaises(Stalled):

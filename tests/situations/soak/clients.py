@@ -176,4 +176,5 @@ class Clients:
         while not self._ending.wait(RETRY_PAUSE_S):
             now = time.monotonic()
             calm_since = watcher.disturbances.calm_since(self._members(), watcher.leader, now)
-            self._service.check(calm_since, now)
+            self._service.check(calm_since, now,
+                                self._plan.path_is_long and watcher.awaits_snapshot())

@@ -56,6 +56,28 @@ class Disturbances:
         return times[len(members) // 2]
 
 
+class SnapshotNeeds:
+    """Knows which members lack commands that a snapshot has replaced. Thread-safe."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._takers: set[Hashable] = set()  # Their next status shows where their snapshot ends.
+        self._replaced = 0
+
+    def record_snapshot(self, member: Hashable) -> None:
+        with self._lock:
+            self._takers.add(member)
+
+    def record_status(self, member: Hashable, applied: int) -> None:
+        with self._lock:
+            if member in self._takers:
+                self._takers.remove(member)
+                self._replaced = max(self._replaced, applied)
+
+    def is_needed_after(self, applied: int) -> bool:
+        return applied < self._replaced
+
+
 class Service:
     """Requires that each kind of request succeeds in time. Thread-safe."""
 
@@ -66,9 +88,8 @@ class Service:
         self._calm_since = now
         # Times of sending count, so that a queue that grows is an outage, although it moves.
         self._sent_at = dict.fromkeys(requests, -math.inf)
-
-    def allow_slow_snapshot(self) -> None:
-        self._outage_s += SLOW_SNAPSHOT_S
+        self._checked_at = now
+        self._slow_snapshots: list[tuple[float, float]] = []  # When each one began and ended.
 
     def record_success(self, request: str, sent_at: float) -> None:
         with self._lock:
@@ -77,15 +98,24 @@ class Service:
     def unserved_since(self, time: float) -> list[str]:
         return [request for request, sent_at in self._sent_at.items() if sent_at < time]
 
-    def check(self, calm_since: float, now: float) -> None:
-        """Raises Stalled at an outage."""
+    def check(self, calm_since: float, now: float, has_slow_snapshot: bool = False) -> None:
+        """Raises Stalled at an outage. Its time with a slow snapshot is excused, up to a limit."""
         self._calm_since = max(self._calm_since, calm_since)
+        if has_slow_snapshot:
+            continues = self._slow_snapshots and self._slow_snapshots[-1][1] == self._checked_at
+            begin = self._slow_snapshots.pop()[0] if continues else self._checked_at
+            self._slow_snapshots.append((begin, now))
+        self._checked_at = now
         for request, sent_at in self._sent_at.items():
-            waited_s = now - max(sent_at, self._calm_since)
-            self.longest_s = max(self.longest_s, waited_s)
-            if waited_s > self._outage_s:
-                raise Stalled("outage", f"no request `{request}` of the last {self._outage_s:g} s "
+            since = max(sent_at, self._calm_since)
+            self.longest_s = max(self.longest_s, now - since)
+            limit_s = self._outage_s + min(SLOW_SNAPSHOT_S, self._snapshot_s_since(since))
+            if now - since > limit_s:
+                raise Stalled("outage", f"no request `{request}` of the last {limit_s:.3g} s "
                                         "has succeeded, although a majority was undisturbed")
+
+    def _snapshot_s_since(self, time: float) -> float:
+        return sum(max(0, end - max(begin, time)) for begin, end in self._slow_snapshots)
 
 
 class Position(NamedTuple):

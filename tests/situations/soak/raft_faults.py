@@ -113,6 +113,8 @@ def _drop_missed_entries(storm: Storm) -> int:
     for member in running:
         member.send("snapshot", faults.SNAPSHOT_MIB, on_success=done.append)
     storm.wait_for(lambda: len(done) == len(running), SNAPSHOT_TIMEOUT_S)
+    for member in running:
+        storm.watcher.snapshots.record_snapshot(member)
     return dropped
 
 
@@ -123,3 +125,4 @@ def snapshot(storm: Storm, rng: random.Random, member: Member, seconds: float) -
         storm.note(f"{each}: snapshot with {ballast_mib} MiB")
         with suppress(NotYet):
             each.request("snapshot", ballast_mib, timeout_s=seconds)
+        storm.watcher.snapshots.record_snapshot(each)  # It can succeed after the timeout.

@@ -11,7 +11,7 @@ from driver.cluster import LONG_TIMEOUT_S, Cluster
 from driver.member import Member, Process
 from soak.commands import Commands
 from soak.fields import Fields
-from soak.progress import Disturbances
+from soak.progress import Disturbances, SnapshotNeeds
 from waiting import Broken, Crashed, NotYet, Stalled
 
 STATUS_PAUSE_S = 0.2
@@ -48,6 +48,7 @@ class Watcher:
         self.peak_bytes: dict[Member, int] = {}
         self.applied: dict[Member, int] = {}
         self.disturbances = Disturbances()
+        self.snapshots = SnapshotNeeds()
         self.fields = Fields()
         self.failure: Exception | None = None
         self.ending = threading.Event()  # Is set at a failure, too.
@@ -92,6 +93,12 @@ class Watcher:
         end = time.monotonic() + CLOSE_S
         for thread in self._threads:
             thread.join(max(0, end - time.monotonic()))
+
+    def awaits_snapshot(self) -> bool:
+        """True if a member without a fault lacks commands that a snapshot has replaced."""
+        return any(self.snapshots.is_needed_after(self.applied.get(member, 0))
+                   for member in list(self._cluster.members)
+                   if not self.disturbances.has_fault(member))
 
     def compare_fields(self) -> None:
         for member in list(self._cluster.created):
@@ -154,6 +161,7 @@ class Watcher:
             self._compare(member, numbers)
             return
         self.applied[member] = numbers[2]
+        self.snapshots.record_status(member, numbers[2])
         if numbers[0] and numbers[1] >= self._term:
             self.leaders += member is not self.leader
             self.leader, self._term = member, numbers[1]
