@@ -166,10 +166,12 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
     void send(::nuraft::ptr<::nuraft::req_msg>& request, ::nuraft::rpc_handler& when_done,
               uint64_t timeout_ms) override {
       const bool connected = *use_hawser_ && hawser_->Connect(request->get_dst(), endpoint_);
-      if (connected) return hawser_client_->send(request, when_done, timeout_ms);
+      // A snapshot must not overtake the appends of a stream (sender.h).
+      const bool stays = request->get_type() == ::nuraft::install_snapshot_request && *open_ > 0;
+      if (connected && !stays) return hawser_client_->send(request, when_done, timeout_ms);
       ::nuraft::rpc_handler guarded = hawser_->servers_.Guard(/*group=*/0, *request, when_done);
       if (const ::nuraft::ptr<::nuraft::rpc_client> client = AsioClient()) {
-        ::nuraft::rpc_handler watched = view_->Watch(request->get_dst(), std::move(guarded));
+        ::nuraft::rpc_handler watched = view_->Watch(request->get_dst(), Count(std::move(guarded)));
         return client->send(request, watched, timeout_ms);
       }
       ::nuraft::ptr<::nuraft::resp_msg> no_response;
@@ -181,6 +183,15 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
     bool is_abandoned() const override { return false; }
 
    private:
+    // Returns a handler that calls `when_done`. Its request counts in open_ until then.
+    ::nuraft::rpc_handler Count(::nuraft::rpc_handler when_done) {
+      ++*open_;
+      return [open = open_, when_done = std::move(when_done)](auto& response, auto& error) {
+        --*open;
+        when_done(response, error);
+      };
+    }
+
     // Returns null if the endpoint is invalid. Connections of NuRaft's transport end after an
     // error.
     ::nuraft::ptr<::nuraft::rpc_client> AsioClient() {
@@ -197,6 +208,8 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
     const ::nuraft::ptr<::nuraft::asio_service> asio_;
     const std::string endpoint_;
     const ::nuraft::ptr<::nuraft::rpc_client> hawser_client_;
+    // The requests on NuRaft's transport that have no result yet.
+    const std::shared_ptr<std::atomic<int>> open_ = std::make_shared<std::atomic<int>>(0);
     std::mutex mu_;
     ::nuraft::ptr<::nuraft::rpc_client> asio_client_;  // Guarded by mu_.
   };

@@ -1,7 +1,7 @@
 #ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_ORDER_H_
 #define HAWSER_ADAPTERS_NURAFT_INTERNAL_ORDER_H_
 
-// Keeps the order of a client's requests when some of them travel as content.
+// Keeps the order of a client's requests when some of them take another way than appends.
 
 #include <cstddef>
 #include <list>
@@ -12,9 +12,10 @@
 
 namespace hawser {
 
-// Starts the requests of one rpc_client in order. Content is not ordered with other calls, so such
-// a request is alone: it starts when all earlier requests have ended, and later ones wait for its
-// end. Only NuRaft's stream mode has several open requests. Each client has one instance.
+// Starts the requests of one rpc_client in order. Content and snapshot objects are not ordered with
+// other calls, so such a request is alone: it starts when all earlier requests have ended, and
+// later ones wait for its end. Only NuRaft's stream mode has several open requests. Each client has
+// one instance.
 //
 // Threads: every method can be called on any thread.
 class NuRaftOrder {

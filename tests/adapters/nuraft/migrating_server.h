@@ -106,6 +106,7 @@ class Server {
     const std::lock_guard<std::mutex> lock(mu_);
     return raft_;
   }
+  MemoryLog* disk() { return state_->log(); }
   MemoryMachine* machine() { return machine_.get(); }
   // Returns how many servers are connected through Hawser.
   int HawserPeers() {

@@ -20,6 +20,7 @@
 
 #include "absl/strings/match.h"
 #include "tests/adapters/nuraft/migrating_server.h"
+#include "tests/adapters/nuraft/stream_client.h"
 
 namespace hawser {
 namespace {
@@ -121,6 +122,37 @@ TEST_F(NuRaftMigrationTest, LateResponseOfAStockServerOnlyEndsItsRequest) {
   client->send(append, done);
   ASSERT_TRUE(Until([&] { return *type != 0; }));
   EXPECT_EQ(nuraft::ping_response, *type);
+}
+
+TEST_F(NuRaftMigrationTest, SnapshotDoesNotOvertakeAppendsOnTheStockTransport) {
+  constexpr int kAppends = 200;
+  Server& follower = *servers_[1];
+  follower.params.with_election_timeout_lower(1000000).with_election_timeout_upper(2000000);
+  follower.asio_options.streaming_mode_ = true;
+  follower.disk()->disk_hangs = true;
+  // The follower opens its port of Hawser only when the appends are on their way.
+  ASSERT_EQ(absl::OkStatus(), follower.Start(Kind::kAsio));
+  const auto asio = std::make_shared<nuraft::asio_service>(follower.asio_options, nullptr);
+  const auto leader =
+      NuRaftMigration::Create(follower.options, std::make_shared<MemoryState>(1, kServers, kPort),
+                              asio, follower.asio_options, nullptr)
+          .value();
+  const std::string endpoint = "127.0.0.1:" + std::to_string(kPort + 2);
+  StreamClient client(leader->create_client(endpoint));
+  client.SendAppends(kAppends);
+  const auto hawser =
+      NuRaftMigration::Finish(follower.options, std::make_shared<MemoryState>(2, kServers, kPort),
+                              follower.asio_options)
+          .value();
+  ptr<nuraft::raft_server> raft = follower.raft();
+  hawser->listen(raft);
+  EXPECT_TRUE(Until([&] { return leader->hawser()->Connect(2, endpoint); }));
+  client.SendObject();
+  follower.disk()->disk_hangs = false;
+  EXPECT_TRUE(Until([&] { return client.HasAllResults(); }));
+  EXPECT_EQ(std::string(kAppends, 'a') + "s", client.results());
+  leader->shutdown();
+  hawser->shutdown();
 }
 
 TEST_F(NuRaftMigrationTest, ShutdownClosesTheStockPort) {
