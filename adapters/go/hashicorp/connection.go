@@ -42,6 +42,16 @@ func (c *connection) openStream() *stream {
 	return c.stream
 }
 
+// awaitAppends waits until all appends have a response, or have failed.
+func (c *connection) awaitAppends() {
+	c.mu.Lock()
+	s := c.stream
+	c.mu.Unlock()
+	if s != nil {
+		s.awaitResponses()
+	}
+}
+
 // checkResponse returns err, or else an error if a response is not that of the server id.
 func (c *connection) checkResponse(id raft.ServerID, response *raft.RPCHeader, err error) error {
 	if err != nil {

@@ -47,6 +47,50 @@ func TestSnapshotNeedsNoDirectoryAndHasAtMostItsSize(t *testing.T) {
 	}
 }
 
+// install responds like a Raft that has installed a snapshot.
+func install(t *testing.T, rpc raft.RPC) {
+	t.Helper()
+	if _, ok := rpc.Command.(*raft.InstallSnapshotRequest); !ok {
+		t.Fatalf("Raft gets %+v instead of a snapshot", rpc.Command)
+	}
+	_, err := io.ReadAll(rpc.Reader)
+	rpc.Respond(&raft.InstallSnapshotResponse{Success: true}, err)
+}
+
+func TestSnapshotWaitsForEarlierAppends(t *testing.T) {
+	leader, follower := newPair(t)
+	futures := startAppends(t, connect(t, leader, follower), appendOf(1, 1), appendOf(2, 1))
+	first := receive(t, follower.Consumer())
+	ended := installInBackground(leader, follower, 5, strings.NewReader("state"))
+	select {
+	case rpc := <-follower.Consumer():
+		t.Fatalf("%+v has overtaken an append", rpc.Command)
+	case <-time.After(200 * time.Millisecond):
+	}
+	accept(first)
+	accept(receive(t, follower.Consumer()))
+	install(t, receive(t, follower.Consumer()))
+	must(t, receive(t, ended))
+	must(t, resultOf(t, futures[1]))
+}
+
+func TestSnapshotReplacesAppendsThatHaveTimedOut(t *testing.T) {
+	leader, follower := newPair(t)
+	c := connect(t, leader, follower)
+	startAppends(t, c, appendOf(1, 1), appendOf(2, 1))
+	first := receive(t, follower.Consumer())
+	ended := installInBackground(leader, follower, 5, strings.NewReader("state"))
+	c.openStream().abort(errNoResponse)
+	snapshot := receive(t, follower.Consumer())
+	accept(first)
+	install(t, snapshot)
+	must(t, receive(t, ended))
+	startAppends(t, c, appendOf(7, 1))
+	if _, request := nextAppend(t, follower); request.PrevLogEntry != 7 {
+		t.Errorf("Raft gets %+v after the snapshot", request)
+	}
+}
+
 func TestErrorAtEndOfSnapshotFailsBothEnds(t *testing.T) {
 	leader, follower := newPair(t)
 	arrived, writer := io.Pipe() // The error follows the arrival of the request.
