@@ -148,6 +148,32 @@ TEST(AdminHttpTest, PageOfAnotherSiteCannotReadIt) {
   }
 }
 
+TEST(AdminHttpTest, OnlyValidTokenPermitsAnotherHost) {
+  const auto request = [](const std::string& path, const std::string& authorization) {
+    return absl::StrCat("GET ", path, " HTTP/1.1\r\nHost: other.example\r\nConnection: close\r\n",
+                        "Authorization: ", authorization, "\r\n\r\n");
+  };
+  const std::string token = absl::StrCat("Bearer ", kAdminToken);
+  const std::string password = "Basic " + absl::Base64Escape(absl::StrCat("x:", kAdminToken));
+  admin::AdminOptions options = WithPage();
+  AdminPair pair(options);
+  ExpectStatus(403, Ask(pair.admin->http_address(), request("/", token)));
+
+  for (std::string* file : {&options.change_token_file, &options.read_token_file}) {
+    *file = WriteAdminToken();
+    pair.admin = *admin::AdminServer::Start(pair.a.get(), options);
+    file->clear();
+    const std::string address = pair.admin->http_address();
+    for (const char* path : {"/", "/metrics", "/streams.json"}) {
+      for (const char* wrong : {"", "x", "Bearer 0123456789abcdef-guess", "Basic YTpi"}) {
+        ExpectStatus(403, Ask(address, request(path, wrong)));
+      }
+      ExpectStatus(200, Ask(address, request(path, token)));
+      ExpectStatus(200, Ask(address, request(path, password)));
+    }
+  }
+}
+
 TEST(AdminHttpTest, GarbageAndLargeRequestsAreRefused) {
   const AdminPair pair(WithPage());
   const std::string address = pair.admin->http_address();
