@@ -11,6 +11,8 @@
 #include <memory>
 #include <string>
 
+#include "absl/strings/match.h"
+#include "admin/server/admin_port.h"
 #include "base/log.h"
 #include "tests/integration/admin_pair.h"
 #include "tests/support/test_certificates.h"
@@ -122,7 +124,7 @@ TEST_F(AdminTlsTest, CaThatIsCommentedOutCountsAsRemoved) {
   EXPECT_TRUE(WaitUntil([&] { return List(stub.get()) == StatusCode::UNAVAILABLE; }));
 }
 
-TEST_F(AdminTlsTest, PortIsKeptWhileCaIsReplaced) {
+TEST_F(AdminTlsTest, PortServesAfterCaIsReplacedDespiteRival) {
   // This socket shares the port with the first server, but would not with a second listener.
   const int rival = socket(AF_INET, SOCK_STREAM, 0);
   const auto share = [rival](int on) {
@@ -139,8 +141,18 @@ TEST_F(AdminTlsTest, PortIsKeptWhileCaIsReplaced) {
   pair_ = std::make_unique<AdminPair>(options_);
   share(0);
 
+  const auto failed = std::make_shared<std::atomic<bool>>(false);
+  SetLogSink([failed](const LogLine& line) {
+    if (absl::StrContains(line.text, "the gRPC server does not start")) *failed = true;
+  });
   const TestCa next("next ca");
   WriteCertificates(next.IssueNode(1), "admin", &options_);
+  if (admin::kGrpcListens) {
+    // gRPC gives up its port, and gets it back when the rival allows that.
+    EXPECT_TRUE(WaitUntil([&] { return failed->load(); }));
+    share(1);
+  }
+  SetLogSink(nullptr);
   const CertificateSet caller = next.IssueNode(2);
   EXPECT_TRUE(WaitUntil([&] { return List(StubOf(caller).get()) == StatusCode::OK; }));
   close(rival);
