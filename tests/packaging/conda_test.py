@@ -19,9 +19,9 @@ CTEST = """
 program=conda_test
 source tools/lib/common.sh
 source tools/lib/conda.sh
-use_conda "$1/conda" gmock gtest
+use_conda "$1/conda" gmock gnutls gtest libgrpc libmicrohttpd prometheus-cpp
 cmake -S . -B "$1/build" -G Ninja -DCMAKE_BUILD_TYPE=Release -DHAWSER_TESTS=ON -DHAWSER_RDMA=ON \\
-    -DHAWSER_ADMIN=OFF
+    -DHAWSER_ADMIN=ON
 cmake --build "$1/build" --parallel "$(nproc)"
 ctest --test-dir "$1/build" --parallel "$(nproc)" --output-on-failure --no-tests=error
 """
@@ -34,7 +34,7 @@ class CondaTest(unittest.TestCase):
         # Other users cannot enter Bazel's directories.
         self.scratch = self.enterContext(tempfile.TemporaryDirectory(dir="/tmp"))
 
-    def test_core_passes_ctest(self) -> None:
+    def test_core_and_admin_server_pass_ctest(self) -> None:
         # The client has its settings and its downloads in the home directory.
         print(installed.run(["bash", "-euc", CTEST, "-", self.scratch], cwd=ROOT,
                             env={**ENVIRONMENT, "HOME": pwd.getpwuid(os.getuid()).pw_dir}))
