@@ -22,6 +22,8 @@ class CutAppendTest : public testing::Test {
   void SetUp() override {
     RaftNode::Settings settings;
     settings.io.transport.cluster_id = "test";
+    settings.snapshot_threshold = 4;
+    settings.snapshot_trailing = 1;
     follower_ = std::make_unique<RaftNode>(&loop_, 1, settings);
     follower_->Start();
     Options options;
@@ -87,6 +89,17 @@ TEST_F(CutAppendTest, EntryAfterTheEndOfAnAppendIsNotCommitted) {
 TEST_F(CutAppendTest, EntryAfterAnEmptyAppendIsNotCommitted) {
   Append(/*term=*/3, /*index=*/2, {}, /*commit=*/3);
   ExpectEntriesOfLeader();
+}
+
+TEST_F(CutAppendTest, FirstAppendAfterASnapshotIsNotStoredAgain) {
+  Append(/*term=*/1, /*index=*/3, {Entry(1, "fourth  ")}, /*commit=*/4);
+  const raft& server = *follower_->server();
+  Await([&] { return SnapshotIndexOf(server) == 4 && !HandlesSnapshot(server); });
+  Append(/*term=*/1, /*index=*/0, {Entry(1, "first   ")}, /*commit=*/1);
+  Append(/*term=*/1, /*index=*/4, {Entry(1, "fifth   ")}, /*commit=*/5);
+  Await([&] { return follower_->applied().size() == 5; });
+  EXPECT_THAT(follower_->applied(),
+              ElementsAre("first   ", "second  ", "lost    ", "fourth  ", "fifth   "));
 }
 
 }  // namespace
