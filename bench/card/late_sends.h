@@ -22,8 +22,11 @@ class QueuePair;
 // registered and unchanged until then. A send without a signal completes with the next signaled
 // one.
 //
-// Each strict queue pair has one instance, which owns a thread. Post, TransmitAll and OnFailed
-// require the lock of the queue pair, and the destructor takes it.
+// Hardware needs no core, so the times of a send are fixed when it is posted, and each poll does
+// what is due. A thread does the same for a program that sleeps.
+//
+// Each strict queue pair has one instance, which owns that thread. Post, Advance, TransmitAll and
+// OnFailed require the lock of the queue pair, and the destructor takes it.
 class LateSends {
  public:
   LateSends(QueuePair* pair, std::mutex* mutex) : pair_(pair), mutex_(mutex) {}
@@ -34,6 +37,8 @@ class LateSends {
 
   // Takes the send with this number, counted from 1.
   void Post(const ibv_send_wr& request, uint64_t number);
+  // Transmits, completes or flushes the sends that are due. Returns when the next one is due.
+  int64_t Advance();
   void TransmitAll() { TransmitUpTo(INT64_MAX); }
   // Lets the thread flush the sends of a queue pair that has failed.
   void OnFailed() { changed_.notify_one(); }
@@ -42,7 +47,8 @@ class LateSends {
   struct Send {
     ibv_send_wr request;
     uint64_t number;
-    int64_t due_ns;                 // Of the transmission, and then of the completion.
+    int64_t transmission_ns;
+    int64_t completion_ns;
     std::vector<ibv_sge> segments;  // Empty if the frame is inline.
     std::string frame;              // As it was posted.
   };
