@@ -45,6 +45,24 @@ void SetDelay(uint32_t ns);
 // without notice. A queue pair that has lost a frame fails with a send half a second later.
 void SetCut(bool cut);
 
+// The states of the wire. A card that is not strict takes each fault for kCut. The numbers are
+// those of the first switch in the file "switches".
+enum class Fault : uint32_t {
+  kNone = 0,
+  kCut = 1,  // See SetCut.
+  // Only one direction of each connection is cut. Frames in the other direction arrive, but their
+  // sends get no acknowledgement, and fail after half a second.
+  kCutFromDialer = 2,
+  kCutToDialer = 3,
+  kErrors = 4,       // Each send fails at once, and connections cannot be made.
+  kLargeFrames = 5,  // Like kCut for frames of over kSmallFrameBytesMax. Connections can be made.
+  kPause = 6,        // Frames and acknowledgements wait until the fault ends. Nothing is lost.
+};
+inline constexpr uint32_t kSmallFrameBytesMax = 1024;
+
+// Replaces the fault of the wire. SetCut sets kCut or kNone.
+void SetFault(Fault fault);
+
 // While timers are held, they cannot wake a process that sleeps, so a lost wake-up stops a node
 // instead of delaying it. A timerfd that is set to a time of CLOCK_MONOTONIC then expires only when
 // a thread of its process has read that time, or a later one, from the clock. Ending the hold

@@ -86,6 +86,8 @@ const char* LibraryPath() {
 
 void SetDelay(uint32_t ns) { Fabric::Get()->switches().delay_ns = ns; }
 
-void SetCut(bool cut) { Fabric::Get()->switches().cut = cut ? 1 : 0; }
+void SetCut(bool cut) { SetFault(cut ? Fault::kCut : Fault::kNone); }
+
+void SetFault(Fault fault) { Fabric::Get()->switches().fault = fault; }
 
 }  // namespace hawser::card

@@ -25,12 +25,15 @@
 namespace hawser::card {
 namespace {
 
+using ::testing::AllOf;
+using ::testing::Contains;
 using ::testing::ElementsAre;
 using ::testing::IsEmpty;
+using ::testing::Not;
 using ::testing::UnorderedElementsAre;
 
 constexpr uint32_t kRequests = 4;
-constexpr uint32_t kSlotBytes = 1000;
+constexpr uint32_t kSlotBytes = 2000;
 constexpr int kPatienceMs = 60'000;
 
 bool IsReadable(int fd, int timeout_ms = 0) {
@@ -195,10 +198,10 @@ class CardTest : public ::testing::Test {
   // Returns the sender's end of a new connection.
   rdma_cm_id* Connect() {
     rdma_cm_id* const id = Dial();
-    rdma_cm_id* const request = receiver_.Expect(RDMA_CM_EVENT_CONNECT_REQUEST);
-    receiver_.CreatePair(request);
+    accepted_ = receiver_.Expect(RDMA_CM_EVENT_CONNECT_REQUEST);
+    receiver_.CreatePair(accepted_);
     rdma_conn_param parameters = {};
-    EXPECT_EQ(rdma_accept(request, &parameters), 0);
+    EXPECT_EQ(rdma_accept(accepted_, &parameters), 0);
     receiver_.Expect(RDMA_CM_EVENT_ESTABLISHED);
     sender_.Expect(RDMA_CM_EVENT_ESTABLISHED);
     return id;
@@ -207,6 +210,7 @@ class CardTest : public ::testing::Test {
   Side sender_;
   Side receiver_;
   rdma_cm_id* const listener_ = receiver_.NewId();
+  rdma_cm_id* accepted_ = nullptr;  // The receiver's end of the last connection.
 };
 
 TEST_F(CardTest, SmallAndLargeFramesArriveInOrder) {
@@ -363,6 +367,23 @@ TEST_F(CardTest, TimerInThePastIsNotHeld) {
   close(timer);
 }
 
+// Waits until the strict card must have completed the sends that were posted before.
+void AwaitDueTimes() {
+  for (const int64_t end_ns = NowNs() + 2'200'000; NowNs() < end_ns;) {
+  }
+}
+
+// Returns the completions of `side` as soon as there are any.
+std::vector<std::string> AwaitCompletions(Side* side) {
+  const int64_t end_ns = NowNs() + int64_t{kPatienceMs} * 1'000'000;
+  std::vector<std::string> found;
+  while (found.empty() && NowNs() < end_ns) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));
+    found = side->Poll();
+  }
+  return found;
+}
+
 class StrictCardTest : public CardTest {
  protected:
   StrictCardTest() {
@@ -374,10 +395,7 @@ class StrictCardTest : public CardTest {
   // Sends `frame_`, and waits until all sends are complete.
   void SendAndComplete(rdma_cm_id* id, uint32_t key) {
     Send(id, frame_, IBV_SEND_SIGNALED, key);
-    const int64_t end_ns = NowNs() + int64_t{kPatienceMs} * 1'000'000;
-    std::vector<std::string> found;
-    while (found.empty() && NowNs() < end_ns) found = sender_.Poll();
-    EXPECT_THAT(found, ElementsAre("sent"));
+    EXPECT_THAT(AwaitCompletions(&sender_), ElementsAre("sent"));
   }
 
   std::string frame_ = "frame";
@@ -400,6 +418,73 @@ TEST_F(StrictCardTest, WrongKeyAborts) {
   const uint32_t of_other_domain = receiver_.Register(frame_.data(), frame_.size());
   EXPECT_DEATH(SendAndComplete(Connect(), too_short), "the key does not allow this access");
   EXPECT_DEATH(SendAndComplete(Connect(), of_other_domain), "the key does not allow this access");
+}
+
+TEST_F(StrictCardTest, PollCompletesDueSendsWithoutWaitingForTheThread) {
+  for (int i = 0; i < 40; ++i) {
+    rdma_cm_id* const id = Connect();
+    Send(id, frame_, IBV_SEND_SIGNALED, key_);
+    AwaitDueTimes();
+    ASSERT_THAT(sender_.Poll(), ElementsAre("sent")) << i;
+    ASSERT_THAT(receiver_.Poll(), ElementsAre("frame")) << i;
+  }
+}
+
+TEST_F(StrictCardTest, PauseDelaysFramesAndLosesNothing) {
+  SetFault(Fault::kPause);
+  Send(Connect(), frame_, IBV_SEND_SIGNALED, key_);
+  AwaitDueTimes();
+  EXPECT_THAT(sender_.Poll(), IsEmpty());
+  EXPECT_THAT(receiver_.Poll(), IsEmpty());
+  SetFault(Fault::kNone);
+  EXPECT_THAT(sender_.Poll(), ElementsAre("sent"));
+  EXPECT_THAT(receiver_.Poll(), ElementsAre("frame"));
+}
+
+TEST_F(StrictCardTest, CutOfOneDirectionLosesItsFramesAndAcknowledgements) {
+  const uint32_t receiver_key = receiver_.Register(frame_.data(), frame_.size());
+  for (const Fault fault : {Fault::kCutFromDialer, Fault::kCutToDialer}) {
+    SetFault(Fault::kNone);
+    rdma_cm_id* const id = Connect();
+    SetFault(fault);
+    // The frame that arrives goes first, because a pair that has failed receives nothing.
+    const bool dialer_is_heard = fault == Fault::kCutToDialer;
+    Side* const heard = dialer_is_heard ? &sender_ : &receiver_;
+    Side* const unheard = dialer_is_heard ? &receiver_ : &sender_;
+    const auto send = [&](const Side* from) {
+      Send(from == &sender_ ? id : accepted_, frame_, IBV_SEND_SIGNALED,
+           from == &sender_ ? key_ : receiver_key);
+    };
+    send(heard);
+    EXPECT_THAT(AwaitCompletions(unheard), ElementsAre("frame"));
+    send(unheard);
+    for (Side* const side : {heard, unheard}) {
+      EXPECT_THAT(AwaitCompletions(side),
+                  AllOf(Contains(std::to_string(IBV_WC_RETRY_EXC_ERR)), Not(Contains("frame"))));
+    }
+  }
+}
+
+TEST_F(StrictCardTest, ErrorsFailSendsAtOnceAndPreventConnections) {
+  rdma_cm_id* const id = Connect();
+  SetFault(Fault::kErrors);
+  Send(id, frame_, /*flags=*/0, key_);
+  AwaitDueTimes();
+  EXPECT_THAT(sender_.Poll(), Contains(std::to_string(IBV_WC_RETRY_EXC_ERR)));
+  EXPECT_THAT(receiver_.Poll(), IsEmpty());
+  Dial();
+  sender_.Expect(RDMA_CM_EVENT_UNREACHABLE);
+}
+
+TEST_F(StrictCardTest, LostLargeFrameStopsTheSmallOnesBehindIt) {
+  SetFault(Fault::kLargeFrames);
+  rdma_cm_id* const id = Connect();
+  SendAndComplete(id, key_);
+  std::string large(kSmallFrameBytesMax + 1, 'x');
+  Send(id, large, /*flags=*/0, sender_.Register(large.data(), large.size()));
+  Send(id, frame_, IBV_SEND_SIGNALED, key_);
+  EXPECT_THAT(AwaitCompletions(&sender_), Contains(std::to_string(IBV_WC_RETRY_EXC_ERR)));
+  EXPECT_THAT(receiver_.Poll(), ElementsAre("frame"));
 }
 
 // The soak limits the files of a member to let the writes to its disk fail.
