@@ -1,5 +1,5 @@
-// Tests the whole product: a stream over RDMA falls back to gRPC and returns by itself, and the
-// admin service shows each step and the savings of the codec.
+// Tests the whole product: a stream over RDMA falls back to gRPC without a loss and returns by
+// itself, and the admin service shows each step and the savings of the codec.
 
 #include <grpcpp/grpcpp.h>
 #include <gtest/gtest.h>
@@ -82,17 +82,19 @@ TEST_F(FallbackTest, StreamFallsBackToGrpcAndReturnsToRdma) {
   card::SetCut(false);
   ASSERT_TRUE(Carries(admin::LINK_RDMA));
   EXPECT_GT(stream_.upgrades(), before.upgrades());
+  EXPECT_EQ(stream_.last_fallback().messages_lost(), 0u);
+  EXPECT_EQ(stream_.ledger().lost_total().messages(), 0u);
   EXPECT_GT(stream_.sent().bytes_saved(), 0);
   EXPECT_TRUE(raft_a_.Seen().downs.empty());
 
   a_->Stop(absl::Seconds(20));
   const Recorded seen = raft_b_.Seen();
-  EXPECT_GE(seen.messages.size() + raft_a_.Seen().lost, sent_) << "a loss was not reported";
+  EXPECT_EQ(seen.messages.size(), sent_);
+  EXPECT_EQ(raft_a_.Seen().unreachable, 0u);
   uint64_t next = 0;
   for (const ReceivedMessage& message : seen.messages) {
-    ASSERT_GE(message.index, next);
+    ASSERT_EQ(message.index, next++);
     ASSERT_EQ(message.data[0], std::to_string(message.index));
-    next = message.index + 1;
   }
 }
 

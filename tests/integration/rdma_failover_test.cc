@@ -1,5 +1,5 @@
 // Tests that traffic moves to gRPC when the RDMA wire is cut under a steady load, and back when the
-// wire is restored. Each accepted message must be delivered or reported as lost. The tests print
+// wire is restored. Each accepted message must be delivered. The tests print
 // how long each step took. They need the virtual machine of tools/rdma_vm and are skipped
 // elsewhere.
 //
@@ -61,7 +61,7 @@ std::string RdmaResources() { return RunScript("rdma resource show").output; }
 
 // The durations of one cycle, in milliseconds.
 struct Cycle {
-  double detection;   // From cutting the wire until the first node closes the link.
+  double detection;   // From cutting the wire until a node has carried the link over and closed it.
   double resumption;  // From the detection to the next delivery, over gRPC.
   double blackout;    // The longest time between two deliveries.
   double back;        // From restoring the wire until RDMA is used again.
@@ -116,6 +116,7 @@ class RdmaFailoverTest : public ::testing::Test {
     cycle.back = Ms(SteadyNs() - restored_ns);
     ASSERT_TRUE(pair_->Delivers(50));
     cycle.lost = pair_->reported_lost() - lost_before;
+    EXPECT_EQ(cycle.lost, 0u);
     cycles_.push_back(cycle);
     std::printf(
         "cycle %3zu %-4s detected %6.1f ms, resumed %6.1f ms later, blackout %6.1f ms, "

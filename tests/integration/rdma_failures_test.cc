@@ -162,6 +162,7 @@ class RdmaFailuresTest : public ::testing::Test {
     const PeerStatus status = Status();
     EXPECT_TRUE(status.ledger.Balanced());
     EXPECT_GE(status.fallbacks, 1u);
+    EXPECT_EQ(status.ledger.lost_total().messages, 0u);
   }
   void Run(const std::string& command) { ASSERT_EQ(std::system(command.c_str()), 0) << command; }
 
@@ -205,7 +206,7 @@ TEST_F(RdmaFailuresTest, PathThatDropsLargePacketsCarriesMessagesOnlyAfterRepair
     return absl::StrContains(Status().rdma_text, "no response to a frame of 4096 bytes");
   };
   Run("rdma_wire limit 0 700 && rdma_wire limit 1 700");
-  // The link fails with this message, which can be lost.
+  // The link fails with this message, which continues on gRPC.
   const TestAppend append(sent_++, std::string(3000, 'x'));
   EXPECT_EQ(a_->Send(2, 0, append.view()), SendResult::kAccepted);
   ASSERT_TRUE(WaitUntil(found)) << Status().rdma_text;
@@ -223,7 +224,7 @@ TEST_F(RdmaFailuresTest, PathThatDropsLargePacketsCarriesMessagesOnlyAfterRepair
 TEST_F(RdmaFailuresTest, RdmaReturnsAfterMtuOfAcceptorWasLowered) {
   Run("ip link set rdma1 mtu 1500");
   const uint64_t disconnects = Status().disconnects;
-  // The link fails with this message, which can be lost.
+  // The link fails with this message, which continues on gRPC.
   const TestAppend append(sent_++, std::string(3000, 'x'));
   EXPECT_EQ(a_->Send(2, 0, append.view()), SendResult::kAccepted);
   EXPECT_TRUE(WaitUntil([&] { return Status().disconnects > disconnects; }));

@@ -162,6 +162,7 @@ class RdmaPortsTest : public ::testing::Test {
 TEST_F(RdmaPortsTest, OtherPortsAreUsedWhenWireIsCut) {
   BreakPorts("rdma_wire cut %", "rdma_wire heal %");
   ExpectAllMessagesAccountedFor();
+  EXPECT_EQ(pair_->reported_lost(), 0u);
 }
 
 class RdmaGrpcPortsTest : public RdmaPortsTest {
