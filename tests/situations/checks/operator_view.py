@@ -134,6 +134,19 @@ def await_any_rdma(cluster: Cluster) -> None:
     until("messages over RDMA", look)
 
 
+def sends_over_rdma(member: Member) -> bool:
+    return any(stream.get("link") == "LINK_RDMA" for stream in _streams(member).get("streams", []))
+
+
+def lost_messages(member: Member) -> Counter[str]:
+    """Returns how many messages of a member were lost for each reason."""
+    counts: Counter[str] = Counter()
+    for stream in _streams(member).get("streams", []):
+        for lost in stream["ledger"].get("lost", []):
+            counts[lost["reason"]] += int(lost["tally"].get("messages", 0))
+    return counts
+
+
 def appends_in_short_form(*members: Member) -> tuple[int, int]:
     """Returns how many appends the members have sent in a short form, and in any form."""
     kinds = [kind for member in members for stream in _streams(member)["streams"]

@@ -5,8 +5,19 @@ import struct
 import tempfile
 import threading
 from contextlib import contextmanager
+from enum import IntEnum
 from pathlib import Path
-from typing import Iterator
+from typing import ContextManager, Iterator
+
+
+class Fault(IntEnum):
+    """See bench/card/card.h. A card that is not strict takes each fault for a cut."""
+    CUT = 1
+    CUT_FROM_DIALER = 2
+    CUT_TO_DIALER = 3
+    ERRORS = 4
+    LARGE_FRAMES = 5
+    PAUSE = 6
 
 
 class Card:
@@ -18,7 +29,7 @@ class Card:
         self._library = library
         self._directory = tempfile.TemporaryDirectory(prefix="card_")
         self._lock = threading.Lock()
-        self._cuts = 0
+        self._faults: list[Fault] = []
 
     def environment(self) -> dict[str, str]:
         """Returns the variables that give the card to a process."""
@@ -28,16 +39,23 @@ class Card:
         return {"LD_PRELOAD": str(self._library), "HAWSER_CARD": self._directory.name,
                 "HAWSER_CARD_STRICT": str(int(self._strict)), "MEMBER_OPTIONS": options}
 
-    @contextmanager
-    def cut(self) -> Iterator[None]:
+    def cut(self) -> ContextManager[None]:
         """Cuts the wire between all processes for a `with` block. Cuts can overlap."""
-        self._add_cuts(1)
+        return self.faulty(Fault.CUT)
+
+    @contextmanager
+    def faulty(self, fault: Fault) -> Iterator[None]:
+        """Causes a fault for a `with` block. Of overlapping faults, the lowest number applies."""
+        with self._lock:
+            self._faults.append(fault)
+            self._write_switch()
         try:
             yield
         finally:
-            self._add_cuts(-1)
+            with self._lock:
+                self._faults.remove(fault)
+                self._write_switch()
 
-    def _add_cuts(self, count: int) -> None:
-        with self._lock, Path(self._directory.name, "switches").open("r+b") as switches:
-            self._cuts += count
-            switches.write(struct.pack("=I", self._cuts > 0))
+    def _write_switch(self) -> None:
+        with Path(self._directory.name, "switches").open("r+b") as switches:
+            switches.write(struct.pack("=I", min(self._faults, default=0)))

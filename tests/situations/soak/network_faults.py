@@ -93,12 +93,6 @@ def limited(storm: Storm, member: Member, mbit: float) -> Iterator[None]:
             yield
 
 
-def cut_card(storm: Storm, _: random.Random, member: Member, seconds: float) -> None:
-    if card := storm.cluster.program.card:
-        with storm.noted(member, "cut card, for all members", disturbs=[]), card.cut():
-            storm.ending.wait(seconds)
-
-
 def resets(storm: Storm, rng: random.Random, member: Member, seconds: float) -> None:
     """Lets the proxies reset the connections of a member, once or in quick succession."""
     own = random.Random(rng.random())

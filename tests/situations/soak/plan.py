@@ -163,6 +163,8 @@ def _choose_network(plan: Plan) -> None:
     plan.card = turn == 0
     if plan.card and plan.generator("polling").random() < 0.5:
         plan.options["rdma_spin_us_max"] = 500
+    if plan.card and not plan.earlier_member:
+        plan.options["rdma_quarantine_ms"] = 2000  # Otherwise, five faults would end all RDMA.
     plan.path_is_long = turn == 1
     if plan.path_is_long or plan.seed % SHORT_PATH_STEP == 2:
         _choose_path(plan)

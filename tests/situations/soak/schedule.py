@@ -4,7 +4,7 @@ import random
 from functools import partial
 from typing import Callable
 
-from soak import disk_faults, network_faults, operator_faults, raft_faults
+from soak import card_faults, disk_faults, network_faults, operator_faults, raft_faults
 from soak.plan import Plan, log_uniform
 from soak.storm import Kind, Storm
 from waiting import until
@@ -24,7 +24,7 @@ GAP = Kind(network_faults.cut, lambda rng: log_uniform(rng, 0.02, 3))
 GAPS = Kind(network_faults.gaps, lambda rng: rng.uniform(0.5, 3))
 LARGE_ENTRY_GAP = Kind(partial(network_faults.in_large_entry, [GAP, GAPS]), lambda _: 3)
 SLOW_LINK = Kind(network_faults.slow_link, lambda rng: rng.uniform(0.5, 6))
-CUT_CARD = Kind(network_faults.cut_card, lambda rng: log_uniform(rng, 0.05, 3))
+CARD = Kind(card_faults.disturb, lambda rng: log_uniform(rng, 0.05, 3))
 RESETS = Kind(network_faults.resets, lambda rng: log_uniform(rng, 0.02, 2))
 SNAPSHOT = Kind(raft_faults.snapshot, lambda _: raft_faults.SNAPSHOT_TIMEOUT_S)
 TRANSFER = Kind(
@@ -64,7 +64,7 @@ def _pile_up(storm: Storm) -> None:
 def _background(plan: Plan) -> list[Kind]:
     """Returns the kinds that any storm of a cluster can have."""
     possible = {GAP: True, GAPS: True, SHUTDOWN: not plan.old_release,
-                CUT_CARD: plan.card, RESETS: plan.proxies,
+                CARD: plan.card, RESETS: plan.proxies,
                 CERTIFICATES: plan.tls, DRAIN: not plan.old_release, PIN: not plan.old_release}
     return [kind for kind, is_possible in possible.items() if is_possible]
 
