@@ -138,10 +138,15 @@ def raft_row(name: str, rounds: list[results.Round], transport: str) -> Row:
                control=control, is_comparable=not failed)
 
 
-def _card_for_polling(programs: Path) -> Path:
+def _card(programs: Path) -> Path:
     card = programs / "libhawser_card.so"
     if not card.exists():
         raise Unavailable("CMake has not found the headers of rdma-core")
+    return card
+
+
+def _card_for_polling(programs: Path) -> Path:
+    card = _card(programs)
     if len(os.sched_getaffinity(0)) < 2:
         raise Unavailable("two members that poll need two cores")
     return card
@@ -173,6 +178,19 @@ def raft(clients: int, programs: Path) -> list[Row]:
                   for transport, link in (("rdma", "RDMA"), ("hawser", "gRPC")))
     note = f"With {load}, the stock transport against itself gave {rdma.control}."
     return [rdma._replace(note=f"{note} {rdma.note}"), grpc]
+
+
+def fallback(programs: Path) -> list[Row]:
+    def cuts(*flags: str) -> Any:
+        return _json_of(sys.executable, SITUATIONS / "fallback.py", "libraft", programs,
+                        _member(programs), f"--card={_card(programs)}", f"--cuts={FAULTS}", *flags)
+
+    ours, theirs = cuts(), cuts("--silent-ms=0")
+    row = compared("C-Raft pause in ms, RDMA is cut", "keepalives only",
+                   [cut["pause_ms"] for cut in ours], [cut["pause_ms"] for cut in theirs])
+    our_lost, their_lost = (sum(cut["lost"] for cut in each) for each in (ours, theirs))
+    return [row._replace(note=f"Messages lost in {len(ours)} cuts of RDMA: {our_lost}, and "
+                              f"{their_lost} with keepalives only (rdma_silent_ms=0).")]
 
 
 def crash(programs: Path) -> list[Row]:
@@ -291,6 +309,7 @@ def cpu_time(depth: int, programs: Path) -> list[Row]:
 
 QUESTIONS = (Question("the commit time on the emulated card", commit_time),
              Question("C-Raft over the emulated RDMA card", partial(raft, 1)),
+             Question("the pause of a fallback", fallback),
              Question("the wait after a brief outage", gap),
              Question("rates on slow links", rates),
              Question("compression on a slow link", compression),

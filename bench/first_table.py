@@ -23,9 +23,10 @@ COLUMNS = 110
 DIFFERENCE_MIN = 0.05
 NOTES = """\
 RDMA is an emulated card, which shows Hawser's own time and not that of hardware. For commits,
-C-Raft has two members with a core each, rdma_spin_us_max=500, and its log in memory. For pauses, it
-has fast_election. Neither option is the default. The other rows have no Raft. A difference within
-the noise is "not resolved". docs/benchmarking.md describes each row, and --help the other runs."""
+C-Raft has two members with a core each, rdma_spin_us_max=500, and its log in memory. For an
+outage or a crash, it has fast_election. Neither option is the default. The other rows have no
+Raft. A difference within the noise is "not resolved". docs/benchmarking.md describes each row,
+and --help the other runs."""
 
 
 def rounded(value: float) -> str:

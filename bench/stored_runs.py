@@ -37,6 +37,7 @@ class Run(NamedTuple):
     limit_s: int
     commands: tuple[str, ...]  # Lines of one script. Each of them must succeed.
     keeps_text: bool = False  # Otherwise, only the tables of the output are stored.
+    is_optional: bool = False  # RESULTS.md then says that the result is missing.
 
 
 def _driver(program: str, raft: str) -> str:
@@ -99,6 +100,13 @@ def _card(short: bool) -> Run:
         f"$PROGRAMS/first/card_commit --counts --seconds=0.05 {rounds}", "kill $(jobs -p)"))
 
 
+def _fallback(raft: str, short: bool) -> Run:
+    handed = "MEMBER_HANDED=1 " * (raft == "hashicorp")
+    return Run(f"fallback_{raft}", (raft,), 600, (
+        f"{handed}tests/situations/fallback.py {raft} $PREFIX $MEMBERS/{raft} "
+        f"--card=$MEMBERS/libhawser_card.so --cuts={1 if short else 20}",), is_optional=True)
+
+
 def _rdma_instructions(short: bool) -> Run:
     return Run("rdma_instructions", ("prefix",), 2100,
                (f"tools/benchmark_rdma instructions{' --short' * short}",))
@@ -124,5 +132,6 @@ def _draws(raft: str, short: bool) -> Run:
 def runs(short: bool) -> list[Run]:
     """Returns all runs in their order. The short forms only show that the commands work."""
     return [*_transport(short), *_rafts(short), *(_waits(raft, short) for raft in RAFTS),
-            _card(short), _rdma_instructions(short), *_groups(short),
+            _card(short), *(_fallback(raft, short) for raft in RAFTS),
+            _rdma_instructions(short), *_groups(short),
             *(_draws(raft, short) for raft in RAFTS)]

@@ -41,7 +41,7 @@ class FirstTableTest(unittest.TestCase):
     def test_rows_that_need_namespaces_are_left_out_with_one_reason(self):
         with unittest.mock.patch.dict(os.environ, PATH="/nowhere"):
             answers = {question.subject: first_table.answer(question, pathlib.Path("/nowhere"))
-                       for question in first_rows.QUESTIONS[2:4]}
+                       for question in first_rows.QUESTIONS[3:5]}
         answers["CPU time"] = [first_rows.compared("CPU us", "plain TCP", [1234] * 5, [3.21] * 5)]
         text = " ".join(first_table.report(answers, is_busy=False).split())
         self.assertIn("| CPU us | 1,200 | 3.2 | plain TCP | 384x worse | 384-384 |", text)
@@ -58,6 +58,15 @@ class FirstTableTest(unittest.TestCase):
 
         self.assertEqual(note("nothing", "nothing"), "")
         self.assertRegex(note("nothing", "window 9 %"), r": window 9 % on 100 Mbit/s\.$")
+
+    def test_fallback_row_has_the_pauses_and_the_lost_messages(self):
+        cuts = [[{"pause_ms": ms + i, "lost": lost} for i in range(5)]
+                for ms, lost in ((20, 0), (200, 1))]
+        with unittest.mock.patch.multiple(first_rows, _card=str, _member=str,
+                                          _json_of=lambda *_: cuts.pop(0)):
+            (row,) = first_rows.fallback(pathlib.Path("programs"))
+        self.assertEqual((row.ours, row.theirs), (22, 202))
+        self.assertIn("in 5 cuts of RDMA: 0, and 5 with keepalives only", row.note)
 
     def test_failed_program_leaves_its_rows_out(self):
         with self.assertRaises(first_rows.Failed):

@@ -5,7 +5,8 @@ import re
 from collections import Counter
 from typing import Callable, Iterable, NamedTuple, Sequence
 
-from stored_results import Read, Row, Stored, find, first_cell, footer, load, rounded, table
+from stored_results import (Read, Row, Stored, find, first_cell, footer, is_stored, load, rounded,
+                            table)
 
 # The titles of the Rafts, by their names in tests/situations and bench/results.
 RAFTS = {"hashicorp": "hashicorp/raft", "etcd": "etcd", "openraft": "openraft",
@@ -165,6 +166,20 @@ def waits(read: Read) -> str:
           needless_elections(result, variant)]
          for raft, result in results.items() for variant, words in _VARIANTS.items()
          if wait(result, "kill", variant))) + footer(*results.values())
+
+
+def fallbacks(read: Read) -> str:
+    """Returns the table of the Rafts that have a result, and names the others."""
+    results = _load_all(read, "fallback",
+                        (name for name in RAFTS if is_stored(read, f"fallback_{name}")))
+    missing = ", ".join(title for title in RAFTS.values() if title not in results)
+    note = f"No result is stored for {missing}; `bench/rerun.py fallback` measures it.\n"
+    if not results:
+        return note
+    rows = {raft: result.tables[0][0] for raft, result in results.items()}
+    return (table(list(next(iter(rows.values()))),
+                  ([raft, *list(row.values())[1:]] for raft, row in rows.items()))
+            + (f"\n{note}" if missing else "") + footer(*results.values()))
 
 
 def _draw_totals(result: Stored) -> list[str]:

@@ -147,6 +147,7 @@ class Member {
   void Snapshot(const Request& request);
   void Trim(const Request& request);
   void Links(const Request& request);
+  void Lost(const Request& request);
   void HandOver();
   // Closes the input, and then the server, outside of the callbacks of libraft.
   void Stop();
@@ -303,6 +304,8 @@ void Member::Handle(const Request& request) {
     Trim(request);
   } else if (command == "links" && command_line_.over_hawser) {
     Links(request);
+  } else if (command == "lost" && command_line_.over_hawser) {
+    Lost(request);
   } else {
     request.Refuse();
   }
@@ -392,6 +395,14 @@ void Member::Links(const Request& request) {
     if (peer.link == LinkKind::kGrpc) ++over_grpc;
   }
   request.Succeed({over_rdma, over_grpc});
+}
+
+void Member::Lost(const Request& request) {
+  uint64_t messages = 0;
+  for (const PeerStatus& peer : libraft::TransportOf(&io_)->Describe().peers) {
+    messages += peer.ledger.lost_total().messages;
+  }
+  request.Succeed({messages});
 }
 
 // A follower ignores a transfer while it lacks entries, so a barrier completes them first.
