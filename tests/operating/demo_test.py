@@ -22,7 +22,7 @@ DEMO = ["tools/kv_demo/run_demo.py", "tools/kv_demo/kv", "--card=tools/packaging
 READ_PAGE = """return {
     banner: document.querySelector('#health').className,
     rows: [...document.querySelectorAll('#links tr')].slice(1).map(row => row.innerText)}"""
-COST = r"paused [\d.]+ \w+, lost \d+ message"
+COST = r"paused [\d.]+ \w+, lost 0 message"
 CODEC = r"[1-9][\d.]* %\s+of .*\s[1-9]\d* % less than protobuf"
 
 
@@ -62,6 +62,7 @@ class DemoTest(unittest.TestCase):
                                  r"RDMA is restored +emulated RDMA +\d+ ms\n"
                                  r"the leader is killed +(emulated RDMA|gRPC) +\d+ ms\n")
         self.assertIn("up, rdma (emulated; ", output)
+        self.assertIn("the fallback and the return have lost 0 messages", output)
         self.assertIn("no acknowledged put was lost", output)
 
     def test_page_follows_the_printed_commands_and_ctrl_c_ends_a_waiting_put(self) -> None:
