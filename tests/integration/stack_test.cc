@@ -18,8 +18,6 @@
 namespace hawser {
 namespace {
 
-constexpr size_t kStackBytesMax = 6000;
-
 // Runs `function` on a stack of its own, and returns how much of that it has used.
 size_t StackBytesOf(const std::function<void()>& function) {
   constexpr char kUnused = 0x5a;
@@ -42,13 +40,13 @@ size_t StackBytesOf(const std::function<void()>& function) {
 class StackTest : public ::testing::TestWithParam<std::tuple<bool, Compression, LoopMode>> {
  protected:
   std::unique_ptr<Transport> Create(NodeId id, RaftHandler* raft, LoopMode mode) {
-    Options options = OnlyTestedLink();
+    Options options;
     options.node_id = id;
     options.cluster_id = "test";
     options.compression = std::get<1>(GetParam());
     options.loop_mode = mode;
     if (std::get<0>(GetParam())) WriteCertificates(ca_.IssueNode(id), std::to_string(id), &options);
-    return Transport::Create(options, raft).value();
+    return Transport::Create(OnlyTestedLink(options), raft).value();
   }
 
   bool RunUntil(const std::function<bool()>& done) {
@@ -82,18 +80,20 @@ class StackTest : public ::testing::TestWithParam<std::tuple<bool, Compression, 
   const std::unique_ptr<Transport> b_ = Create(2, &raft_b_, LoopMode::kThread);
 };
 
-TEST_P(StackTest, SendNeedsAtMostSixKilobytes) {
+TEST_P(StackTest, SendNeedsLittleStack) {
+  // With TLS, most of the stack is that of OpenSSL.
+  const size_t bytes_max = std::get<0>(GetParam()) ? 8000 : 6000;
   ASSERT_TRUE(a_->AddPeer(2, {b_->listen_address()}).ok() && b_->AddPeer(1, {}).ok());
   ASSERT_TRUE(b_->Start().ok() && a_->Start().ok());
   ASSERT_TRUE(RunUntil([&] { return SendsOnTestedLink(a_.get()); }));
-  EXPECT_LE(Measure(TestMessage(MessageType::kHeartbeat), Hold()), kStackBytesMax);
+  EXPECT_LE(Measure(TestMessage(MessageType::kHeartbeat), Hold()), bytes_max);
   for (const size_t bytes : {64, 3000, 20000, 300000}) {
     EntryView entry;
     entry.data = absl::string_view(data_).substr(0, bytes);
     MessageView append = TestMessage(MessageType::kApp);
     append.entries = absl::MakeConstSpan(&entry, 1);
-    EXPECT_LE(Measure(append, Hold()), kStackBytesMax) << bytes;
-    EXPECT_LE(Measure(append, {[](void*) {}, nullptr}), kStackBytesMax) << bytes << " with a Hold";
+    EXPECT_LE(Measure(append, Hold()), bytes_max) << bytes;
+    EXPECT_LE(Measure(append, {[](void*) {}, nullptr}), bytes_max) << bytes << " with a Hold";
   }
 }
 

@@ -15,6 +15,8 @@ class Part:
     targets: tuple[str, ...] = ()
     # Targets that match these patterns, but belong to another part.
     without: tuple[str, ...] = ()
+    # Targets that match `without`, but belong to this part too.
+    also: tuple[str, ...] = ()
     # The Rafts whose tests for a release run members of earlier releases.
     rafts: tuple[str, ...] = ()
     # Whether the part has tests with the tag "compiles".
@@ -51,6 +53,11 @@ _CODE_BLOCKS_TEST = "//tests/packaging:code_blocks_test"
 # The tests of the transport that need the most time to compile and to run.
 _SIMULATED = _below("tests/transport/calls", "tests/transport/link/rdma", "tests/transport/peer",
                     "tests/transport/transfers")
+# Those of them that are quick, and find mistakes in the send ring, in switches and in fences.
+_QUICK_SIMULATED = ("//tests/transport/link/rdma:rdma_gather_test",
+                    "//tests/transport/link/rdma:rdma_link_test",
+                    "//tests/transport/peer:peer_history_test",
+                    "//tests/transport/peer:scripted_epochs_test")
 _WITH_SOCKETS = _below("tests/transport/link/grpc")
 
 PARTS = (
@@ -58,7 +65,8 @@ PARTS = (
          (*_below("base", "build_defs", "codec", "raftpb", "third_party", "transport", "tests/base",
                   "tests/codec", "tests/fuzz", "tests/golden", "tests/transport"),
           "//tests/integration:fallback_card_test"),
-         without=(_ARM64_TEST, *_INSTRUCTION_TESTS, *_SIMULATED, *_WITH_SOCKETS)),
+         without=(_ARM64_TEST, *_INSTRUCTION_TESTS, *_SIMULATED, *_WITH_SOCKETS),
+         also=_QUICK_SIMULATED),
     Part("simulation", "clusters, peers, calls and transfers on simulated networks and NICs",
          (*_below("tests/sim", "tests/support"), *_SIMULATED), without=_INSTRUCTION_TESTS),
     Part("integration", "nodes on gRPC and on the emulated card, TLS, proxies and other gRPC peers",
@@ -115,7 +123,7 @@ def patterns_of(parts: list[Part]) -> list[str]:
     # A negative pattern removes targets of the patterns before it, so these parts come first.
     patterns: list[str] = []
     for part in sorted(parts, key=lambda part: not part.without):
-        patterns += [*part.targets, *(f"-{pattern}" for pattern in part.without)]
+        patterns += [*part.targets, *(f"-{pattern}" for pattern in part.without), *part.also]
     return patterns
 
 
