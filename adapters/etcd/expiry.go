@@ -8,9 +8,11 @@ import (
 	"time"
 )
 
-// certificateFiles has the paths of etcd's peer certificate and of the CAs that etcd trusts.
+// certificateFiles has the path of etcd's peer certificate, which etcd reads for each connection, and the
+// CAs that etcd has read at its start.
 type certificateFiles struct {
-	certificate, trusted string
+	certificate string
+	trusted     []*x509.Certificate
 }
 
 // expiry returns when the certificate or a CA of its chain expires, or `otherwise` if there is no certificate.
@@ -19,7 +21,10 @@ func (f certificateFiles) expiry(otherwise time.Time) time.Time {
 	if len(chain) == 0 {
 		return otherwise
 	}
-	return expiryOfChain(chain, readCertificates(f.trusted))
+	if len(f.trusted) == 0 { // The roots of the system can make the rest of the chain unnecessary.
+		return chain[0].NotAfter
+	}
+	return expiryOfChain(chain, f.trusted)
 }
 
 // expiryOfChain returns until when chain[0] can be verified. x509.Certificate.Verify cannot tell that

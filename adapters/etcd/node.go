@@ -98,7 +98,7 @@ func (n *localNode) securityOptions(tlsInfo transport.TLSInfo) (map[string]strin
 	if err != nil && n.hasPort {
 		return nil, err
 	}
-	followed := certificateFiles{certificate: tlsInfo.CertFile, trusted: tlsInfo.TrustedCAFile}
+	followed := certificateFiles{certificate: tlsInfo.CertFile, trusted: readCertificates(tlsInfo.TrustedCAFile)}
 	if client, err := tlsInfo.ClientConfig(); err != nil || client.InsecureSkipVerify { // As with --peer-auto-tls.
 		followed = certificateFiles{}
 	}

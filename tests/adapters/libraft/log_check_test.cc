@@ -215,8 +215,21 @@ TEST_F(DirectoryCheckTest, IncompleteSnapshotIsIgnored) {
 TEST_F(DirectoryCheckTest, MarkOfAnotherFileIsIgnored) {
   Closed(1, 10);
   Open(1);
-  Write("mark-1-5", 0, directory_.Read("open-1"));
+  Write("mark-1-5", 0, directory_.Read("open-1").substr(0, 40));
   EXPECT_FALSE(IsRefused());
+}
+
+TEST_F(DirectoryCheckTest, MarkCountsInACopyWithoutLinks) {
+  Closed(1, 10);
+  Open(1);
+  Write("mark-1-5", 0, directory_.Read("open-1"));
+  EXPECT_TRUE(IsRefused());
+}
+
+TEST_F(DirectoryCheckTest, SegmentWhoseIndexIsLostIsRefused) {
+  Closed(1, 10);
+  Open(0);
+  EXPECT_TRUE(IsRefused());
 }
 
 TEST_F(DirectoryCheckTest, MarkedSegmentIsRefusedOnlyAfterATruncation) {
