@@ -40,6 +40,7 @@ void CarriedLink::Send(FrameBuffer frame, size_t bytes) {
   std::string complete = TakeOpenFrame(frame);
   if (has_trailer()) bytes = remains_.protect(complete.data(), bytes);
   Enqueue({complete.data(), bytes});
+  blocked_frames_ = blocked_ ? blocked_frames_ + 1 : 0;
 }
 
 void CarriedLink::Enqueue(absl::string_view frame) {

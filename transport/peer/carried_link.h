@@ -69,11 +69,16 @@ class CarriedLink final : public Link {
   void SendDone();
 
   Remote remote() const { return remote_; }
+  // Returns true if more frames wait for the carrier's credit than a correct peer can cause.
+  bool IsFlooded() const { return blocked_frames_ > kBlockedFramesMax; }
   const FrameChannel* carrier() const { return carrier_; }
   // Returns why the RDMA link was given up.
   const std::string& cause() const { return begin_.cause; }
 
  private:
+  // Only control frames are sent while the link is not writable, and no link has this much credit.
+  static constexpr size_t kBlockedFramesMax = 8192;
+
   std::string TakeOpenFrame(FrameBuffer frame);
   // Queues the CARRIED frames for one frame of this link.
   void Enqueue(absl::string_view frame);
@@ -89,6 +94,7 @@ class CarriedLink final : public Link {
   std::list<std::string> open_frames_;
   std::deque<std::pair<FrameType, std::string>> unsent_;  // Control frames for the carrier.
   bool blocked_ = false;
+  size_t blocked_frames_ = 0;  // Those that were sent since the link was writable.
   bool sent_done_ = false;
 
   // Receiving.

@@ -7,6 +7,7 @@
 #include <tuple>
 
 #include "tests/transport/peer/loaded_pair.h"
+#include "transport/peer/peer.h"
 
 namespace hawser {
 namespace {
@@ -130,6 +131,29 @@ TEST_F(CarryOverTest, FailureAtAnyMomentOfTheSwitchToRdmaLosesNothing) {
     pair.ExpectNoLoss();
     EXPECT_LE(pair.longest_pause_ns, 50 * kMs);
   }
+}
+
+TEST_F(CarryOverTest, FrameThatIsOpenWhenThePreviousLinkEndsIsFreed) {
+  window = 0;
+  ASSERT_NO_FATAL_FAILURE(Open());
+  ASSERT_TRUE(leader->PinLink(2, LinkKind::kGrpc).ok());
+  RunFor(50);
+  cluster.network.Stall(FakeAddress(1), FakeAddress(2), true);
+  ASSERT_TRUE(leader->PinLink(2, LinkKind::kRdma).ok());
+  ASSERT_TRUE(RunUntil([&] { return leader->Describe(2).link == LinkKind::kRdma; }));
+  follower->raft.on_message = nullptr;
+  leader->raft.on_message = [&](NodeId, GroupId, const MessageView&, Lease*) {
+    leader->Send(2, 0, TestMessage(MessageType::kHeartbeatResp));
+    leader->core().FindPeer(2)->grpc_link()->Close(CloseReason::kLinkError, "reset");
+  };
+  follower->Send(1, 0, TestMessage(MessageType::kHeartbeat));
+  RunFor(5);
+  ResumeGrpc();
+  RunFor(1000);
+  ASSERT_TRUE(BothUse(LinkKind::kRdma));
+  Inject(Fault::kErrorAtLeader, this);
+  RunFor(10);
+  EXPECT_TRUE(BothUse(LinkKind::kGrpc));
 }
 
 TEST_F(CarryOverTest, RenewalMeanwhileLosesNothing) {
