@@ -44,8 +44,9 @@ void CarriedLink::Send(FrameBuffer frame, size_t bytes) {
 }
 
 void CarriedLink::Enqueue(absl::string_view frame) {
-  const size_t room = carrier_->frame_bytes_max() - carrier_->trailer_bytes() - kFrameHeaderBytes -
-                      kCarriedHeadBytes;
+  // A part needs one unit of credit, which the smallest window has to spare.
+  const size_t room = std::min<size_t>(carrier_->frame_bytes_max(), kGrpcCreditUnitBytes) -
+                      carrier_->trailer_bytes() - kFrameHeaderBytes - kCarriedHeadBytes;
   for (size_t at = 0; at < frame.size(); at += room) {
     const CarriedPart part = {begin_.link_id, static_cast<uint32_t>(frame.size()),
                               frame.substr(at, room)};

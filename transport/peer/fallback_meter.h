@@ -24,18 +24,21 @@ class FallbackMeter {
   void OnFailure(uint64_t number, absl::string_view cause, int64_t since_ns, const Ledger& ledger) {
     failure_ = Failure{number, std::string(cause), since_ns, ledger.lost_total().messages};
   }
+  // Continues the last measurement, because the link has failed again after it was carried over.
+  void Reopen() {
+    if (failure_) failure_->measured = false;
+  }
   // Discards the measurement, because the other link has ended as well.
   void OnOutage() { failure_.reset(); }
   // Completes the measurement, if there is one.
   void OnUp(LinkKind link, int64_t now_ns, const Ledger& ledger) {
-    if (!failure_) return;
+    if (!failure_ || std::exchange(failure_->measured, true)) return;
     last_.number = failure_->number;
     last_.link = link;
     last_.pause_us = (now_ns - failure_->since_ns) / 1000;
     last_.messages_lost = ledger.lost_total().messages - failure_->lost_before;
-    last_.cause = std::move(failure_->cause);
+    last_.cause = failure_->cause;
     up_ns_ = now_ns;
-    failure_.reset();
   }
 
   FallbackStatus Describe(int64_t now_ns) const {
@@ -50,6 +53,7 @@ class FallbackMeter {
     std::string cause;
     int64_t since_ns;
     uint64_t lost_before;
+    bool measured = false;
   };
 
   std::optional<Failure> failure_;

@@ -40,7 +40,6 @@ CardWatch::Action CardWatch::Look(const Facts& facts) {
     return Action::kNone;
   }
   covered_ = facts.sent;
-  unconfirmed_ = 0;
   AwaitCard(facts);
   return Action::kAskCard;
 }

@@ -50,6 +50,8 @@ class CardWatch {
   // Returns what to do now. Must be called when frames were sent in kResting, when timers run, and
   // when a PONG has arrived. After kCarryOver, the state is kOff.
   Action Look(const Facts& facts);
+  // Must be called after kAskCard, with the first value of Facts::unconfirmed.
+  void OnAsked(uint64_t unconfirmed) { unconfirmed_ = unconfirmed; }
   // Must be called instead of Look while there is no link to watch.
   void Stop() { SetState(State::kOff); }
 

@@ -5,6 +5,8 @@
 
 #include <string>
 #include <tuple>
+#include <utility>
+#include <vector>
 
 #include "tests/transport/peer/loaded_pair.h"
 #include "transport/peer/peer.h"
@@ -133,6 +135,62 @@ TEST_F(CarryOverTest, FailureAtAnyMomentOfTheSwitchToRdmaLosesNothing) {
   }
 }
 
+// The follower holds the frames on gRPC, and their credit, until it has those of RDMA.
+TEST_F(CarryOverTest, FailureDuringTheSwitchToGrpcFindsCredit) {
+  leader_options.receive_window_bytes = follower_options.receive_window_bytes = 512 * 1024;
+  entry_bytes = 4000;
+  ASSERT_NO_FATAL_FAILURE(Open());
+  SilenceBoth();
+  window = 16;
+  RunFor(1);
+  ASSERT_TRUE(leader->PinLink(2, LinkKind::kGrpc).ok());
+  for (int ms = 0; ms < 40; ++ms, window += 20) RunFor(1);
+  ExpectNoLoss();
+  EXPECT_LE(longest_pause_ns, 30 * kMs);
+}
+
+TEST_F(CarryOverTest, ErrorOfTheCardDoesNotDelayTheReportOfADeadPeer) {
+  ASSERT_NO_FATAL_FAILURE(Open());
+  SilenceBoth();
+  cluster.network.DropPackets(FakeAddress(1), FakeAddress(2), kForGoodMs * kMs * 1000);
+  RunFor(2000);
+  Inject(Fault::kErrorAtLeader, this);
+  EXPECT_TRUE(RunUntil([&] { return !leader->raft.downs.empty(); }, 3300));
+}
+
+TEST_F(CarryOverTest, ErrorOfTheCardInALongOutageThatGrpcSurvivesLosesNothing) {
+  ASSERT_NO_FATAL_FAILURE(Open());
+  SilenceBoth();
+  cluster.network.DropPackets(FakeAddress(1), FakeAddress(2),
+                              cluster.network.now_ns() + 4300 * kMs);
+  RunFor(500);
+  Inject(Fault::kErrorAtLeader, this);
+  RunFor(4500);
+  ExpectNoLoss();
+}
+
+// A follower at its limit of leases grants no credit for the rest of a large append.
+TEST_F(CarryOverTest, NoNewLinkIsMadeWhileOneIsCarried) {
+  follower_options.leased_bytes_max = 1 << 20;
+  ASSERT_NO_FATAL_FAILURE(Open());
+  std::vector<Lease> kept;
+  const auto respond = follower->raft.on_message;
+  follower->raft.on_message = [&](NodeId from, GroupId, const MessageView& message, Lease* lease) {
+    if (window != 0) kept.push_back(std::move(*lease));
+    respond(from, 0, message, lease);
+  };
+  entry_bytes = 300000;
+  window = 8;
+  RunFor(100);
+  Inject(Fault::kErrorAtLeader, this);
+  RunFor(500);
+  EXPECT_EQ(leader->Describe(2).disconnects, 0u);
+  EXPECT_FALSE(leader->Describe(2).links[1].up);
+  kept.clear();
+  ExpectNoLoss();
+  EXPECT_TRUE(RunUntil([&] { return BothUse(LinkKind::kRdma); }));
+}
+
 TEST_F(CarryOverTest, FrameThatIsOpenWhenThePreviousLinkEndsIsFreed) {
   window = 0;
   ASSERT_NO_FATAL_FAILURE(Open());
@@ -195,9 +253,9 @@ TEST_F(CarryOverTest, FailureOfGrpcMeanwhileIsReportedAsLoss) {
 
 // The follower is busy, so the frames are still in its card when that fails.
 TEST_F(CarryOverTest, ConfirmedFrameThatIsMissingIsReportedAsLoss) {
-  window = 8;
-  handler_ns = 5 * kMs;
   ASSERT_NO_FATAL_FAILURE(Open());
+  follower->Spend(10 * kMs);
+  RunFor(3);
   cluster.network.Cut(Rdma(1), Rdma(2), 0, 1000 * kMs);
   ExpectReportedLoss();
   EXPECT_GT(leader->Describe(2).last_fallback.messages_lost, 0u);
