@@ -32,9 +32,8 @@ std::map<std::string, std::string> FilesIn(const std::string& directory) {
   return files;
 }
 
-// Calls raft_init. Expects that a refusal names its reason and the remedy, and changes no file.
-bool IsRefused(const std::string& directory) {
-  const std::map<std::string, std::string> before = FilesIn(directory);
+// Returns the result of raft_init, and stores the text of a failure in `error`.
+int InitServer(const std::string& directory, std::string* error) {
   TestLoop loop;
   RaftIoOptions options;
   options.transport.cluster_id = "test";
@@ -47,12 +46,22 @@ bool IsRefused(const std::string& directory) {
   if (status == 0) {
     raft_close(&server, [](raft* closed) { CloseRaftIo(closed->io); });
     EXPECT_TRUE(loop.RunUntil([&] { return io.impl == nullptr; }));
-    return false;
+    return 0;
   }
   CloseRaftIo(&io);
+  *error = raft_errmsg(&server);
+  return status;
+}
+
+// Expects that a refusal names its reason and the remedy, and changes no file.
+bool IsRefused(const std::string& directory) {
+  const std::map<std::string, std::string> before = FilesIn(directory);
+  std::string error;
+  const int status = InitServer(directory, &error);
+  if (status == 0) return false;
   EXPECT_EQ(status, RAFT_CORRUPT);
-  EXPECT_TRUE(absl::StrContains(raft_errmsg(&server), "was left open")) << raft_errmsg(&server);
-  EXPECT_TRUE(absl::EndsWith(raft_errmsg(&server), "join again with an empty directory"));
+  EXPECT_TRUE(absl::StrContains(error, "was left open")) << error;
+  EXPECT_TRUE(absl::EndsWith(error, "join again with an empty directory"));
   EXPECT_TRUE(FilesIn(directory) == before);
   return true;
 }
@@ -224,6 +233,15 @@ TEST_F(DirectoryCheckTest, MarkCountsInACopyWithoutLinks) {
   Open(1);
   Write("mark-1-5", 0, directory_.Read("open-1"));
   EXPECT_TRUE(IsRefused());
+}
+
+TEST_F(DirectoryCheckTest, UnreadableMarkIsAnError) {
+  Closed(1, 10);
+  Open(1);
+  fs::create_directory(directory_.Path("mark-1-5"));
+  std::string error;
+  EXPECT_NE(InitServer(directory_.Path(""), &error), 0);
+  EXPECT_TRUE(absl::StartsWith(error, "cannot compare ")) << error;
 }
 
 TEST_F(DirectoryCheckTest, SegmentWhoseIndexIsLostIsRefused) {
