@@ -277,7 +277,9 @@ class ClusterBuilder {
     cluster_.add_findings(absl::StrCat(
         "The certificate of node ", NameOf(*first), " ",
         ExpiryText(first->certificate_expires_s(), now_), ", before all others.",
-        soon ? " Replace it: less than a week is left, which counts as a problem." : ""));
+        soon ? " Replace it, or the CA that the node's log names: less than a week is left, which "
+               "counts as a problem."
+             : ""));
     if (soon) cluster_.set_healthy(false);
   }
 

@@ -241,7 +241,8 @@ TEST_F(ClusterTest, CertificateThatExpiresFirstIsNamed) {
   EXPECT_FALSE(cluster.healthy());
   EXPECT_EQ(cluster.findings(1),
             "The certificate of node 3 expires 2023-11-17 22:13 UTC, before all others. Replace "
-            "it: less than a week is left, which counts as a problem.");
+            "it, or the CA that the node's log names: less than a week is left, which counts as a "
+            "problem.");
 }
 
 TEST_F(ClusterTest, CertificateThatLastsForCenturiesIsNotNamed) {
