@@ -241,7 +241,7 @@ TEST_F(DirectoryCheckTest, UnreadableMarkIsAnError) {
   fs::create_directory(directory_.Path("mark-1-5"));
   std::string error;
   EXPECT_NE(InitServer(directory_.Path(""), &error), 0);
-  EXPECT_TRUE(absl::StartsWith(error, "cannot compare ")) << error;
+  EXPECT_TRUE(absl::StartsWith(error, "io: cannot compare ")) << error;
 }
 
 TEST_F(DirectoryCheckTest, SegmentWhoseIndexIsLostIsRefused) {

@@ -193,8 +193,10 @@ TEST_F(CallEndTest, PartlySentResponseIsNotUsedForPeerThatWasAddedAgain) {
   EXPECT_EQ(append->index, 78u);
 }
 
-// The calls were sent on another link, which still works.
+// The calls were sent on another link, which still works. That of the responses is not carried
+// over.
 TEST_F(CallEndTest, ResponsesAreLostWithTheirLinkEvenIfCallsUsedAnother) {
+  cluster_.network.set_has_cards(false);
   ASSERT_NO_FATAL_FAILURE(OpenWithTwoLinks());
   const Outcome* const call = Call("later", "");
   const Outcome* const append = CallAppend(1);
