@@ -141,7 +141,7 @@ TEST_F(NuRaftGroupsTest, GroupEndsWithoutTheOthers) {
 }
 
 TEST_F(NuRaftGroupsTest, GroupDoesNotWaitForDiskOfAnother) {
-  ASSERT_TRUE(Add(1, 1) && Add(2, 1));
+  ASSERT_TRUE(Add(1, 1) && Have(1, {1}) && Add(2, 1));
   SetDisksOfFollowersHang(1, true);
   std::thread writer([this] { EXPECT_TRUE(Add(1, 2)); });
   // Longer than an election timeout.
