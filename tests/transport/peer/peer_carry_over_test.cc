@@ -257,8 +257,8 @@ TEST_F(CarryOverTest, ConfirmedFrameThatIsMissingIsReportedAsLoss) {
   follower->Spend(10 * kMs);
   RunFor(3);
   cluster.network.Cut(Rdma(1), Rdma(2), 0, 1000 * kMs);
+  EXPECT_TRUE(RunUntil([&] { return leader->Describe(2).last_fallback.messages_lost > 0; }, 100));
   ExpectReportedLoss();
-  EXPECT_GT(leader->Describe(2).last_fallback.messages_lost, 0u);
 }
 
 TEST_F(CarryOverTest, PeerWithoutTheFeatureIsLeftOnlyWhenKeepalivesAreMissing) {
