@@ -23,7 +23,7 @@ from waiting import Broken  # noqa: E402
 TIME_LIMIT_S = 300
 FAULTS = ratios.ROUNDS_MIN
 GAP_MS = 300
-LINKS = {1000: "1 Gbit/s", 100: "100 Mbit/s"}
+LINKS = {100: "100 Mbit/s", 1000: "1 Gbit/s"}
 # Entries are random parts of so many bytes, which is much more than the history of a stream.
 ORDERS_BYTES = 32 << 20
 # Data fills a link if it has this share of the rate. Headers take about 5 %.
@@ -47,7 +47,7 @@ class Failed(Exception):
 class Row(NamedTuple):
     name: str
     baseline: str
-    ours: float
+    ours: float  # Both values are those of the median round, so `ratio` is their quotient.
     theirs: float
     ratio: ratios.Ratio  # Ours to theirs.
     more_is_better: bool = False
@@ -61,6 +61,14 @@ class Question(NamedTuple):
     measure: Callable[[Path], list[Row]]  # Gets the directory with the programs.
 
 
+def _of_median_round(name: str, baseline: str, pairs: Sequence[tuple[float, float]],
+                     ratio: ratios.Ratio) -> Row:
+    """Returns a row with the values of the round whose ratio is the (lower) median."""
+    rounds = sorted((pair for pair in pairs if min(pair) > 0), key=lambda pair: pair[0] / pair[1])
+    ours, theirs = rounds[(len(rounds) - 1) // 2]
+    return Row(name, baseline, ours, theirs, ratio._replace(median=ours / theirs))
+
+
 def compared(name: str, baseline: str, ours: Sequence[float], theirs: Sequence[float],
              per_start: int = 1) -> Row:
     """Returns the row for two series, in which `per_start` rounds share their processes."""
@@ -70,7 +78,7 @@ def compared(name: str, baseline: str, ours: Sequence[float], theirs: Sequence[f
         for first in range(0, len(pairs), per_start)])
     if not ratio:
         raise Unavailable("the machine was too busy")
-    return Row(name, baseline, statistics.median(ours), statistics.median(theirs), ratio)
+    return _of_median_round(name, baseline, pairs, ratio)
 
 
 def _run(*command: object, result: Path | None = None) -> str:
@@ -130,12 +138,12 @@ def raft_row(name: str, rounds: list[results.Round], transport: str) -> Row:
     ratio, control = results.ratio(rounds, transport), results.ratio(rounds, "again")
     if not ratio or not control:
         raise Unavailable("the machine was too busy")
-    ours, theirs = (statistics.median(results.values(rounds, each, "per_s"))
-                    for each in (transport, "own"))
+    pairs = [(ours["per_s"], own["per_s"]) for each in rounds
+             if (ours := each[transport]) and (own := each["own"])]
     failed = sum(each[transport] is None for each in rounds)
     note = f"{name}: {failed} of {len(rounds)} turns of Hawser have failed." if failed else ""
-    return Row(name, "stock transport", ours, theirs, ratio, more_is_better=True, note=note,
-               control=control, is_comparable=not failed)
+    return _of_median_round(name, "stock transport", pairs, ratio)._replace(
+        more_is_better=True, note=note, control=control, is_comparable=not failed)
 
 
 def _card(programs: Path) -> Path:
@@ -230,7 +238,7 @@ def rates(programs: Path) -> list[Row]:
                                    "--seconds=0.08", "--rounds=2", "--turns=5")
         if limit != "nothing":
             limits.append(f"{limit} on {link}")
-        rows += [compared(f"entries per second on {link}", words, series["hawser_poll"],
+        rows += [compared(f"codec: entries/s on {link}", words, series["hawser_poll"],
                           series[name], per_start=5)._replace(more_is_better=True)
                  for name, words in (("etcd", "etcd's formats"), ("tcp_short", "TCP with varints"))]
     note = f"What held entries back in Hawser's own queues: {'; '.join(limits)}." if limits else ""
@@ -308,14 +316,14 @@ def cpu_time(depth: int, programs: Path) -> list[Row]:
 
 
 QUESTIONS = (Question("the commit time on the emulated card", commit_time),
-             Question("C-Raft over the emulated RDMA card", partial(raft, 1)),
              Question("the pause of a fallback", fallback),
-             Question("the wait after a brief outage", gap),
              Question("rates on slow links", rates),
              Question("compression on a slow link", compression),
+             Question("C-Raft over the emulated RDMA card", partial(raft, 1)),
+             Question("the wait after a brief outage", gap),
              *(Question(f"CPU time with {depth} in flight", partial(cpu_time, depth))
                for depth in (1, 256)))
-# The factors of these rows can differ by more than a quarter between runs.
+# The factors of these rows differ the most between runs.
 VARYING_QUESTIONS = (Question("C-Raft with 64 clients", partial(raft, 64)),
                      Question("the wait after a crash", crash),
                      Question("a shared long path", shared_path),

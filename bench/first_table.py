@@ -25,14 +25,14 @@ NOTES = """\
 RDMA is an emulated card, which shows Hawser's own time and not that of hardware. For commits,
 C-Raft has two members with a core each, rdma_spin_us_max=500, and its log in memory. For an
 outage or a crash, it has fast_election. Neither option is the default. The other rows have no
-Raft. A difference within the noise is "not resolved". docs/benchmarking.md describes each row,
-and --help the other runs."""
+Raft. Each row shows its median round, and a difference within the noise is "not resolved".
+docs/benchmarking.md describes each row, and --help the other runs."""
 
 
 def rounded(value: float) -> str:
-    """Returns a number with two significant digits, since the third differs in the next run."""
-    value = float(f"{value:.2g}")
-    return f"{value:,.0f}" if value >= 10 else f"{value:.1f}"
+    """Returns a number with three significant digits, from which a reader gets the factor."""
+    value = float(f"{value:.3g}")
+    return f"{value:,.0f}" if value >= 100 else f"{value:#.3g}"
 
 
 def verdict(row: Row) -> tuple[str, str]:
@@ -48,7 +48,7 @@ def verdict(row: Row) -> tuple[str, str]:
 
 
 def table(rows: Sequence[Row]) -> str:
-    lines = [("", "Hawser", "baseline", "which is", "Hawser is", "range"),
+    lines = [("", "Hawser", "baseline", "compared with", "Hawser is", "range"),
              *((row.name, rounded(row.ours), rounded(row.theirs), row.baseline, *verdict(row))
                for row in rows)]
     widths = [max(map(len, column)) for column in zip(*lines)]

@@ -35,7 +35,7 @@ class FirstBenchmarkTest(unittest.TestCase):
                           report, re.MULTILINE)
         names = "\n".join(name for name, _, _ in rows)
         left_out = " ".join(report.partition("Left out: ")[2].split())
-        for row, subject, count in (("outage", "outage", 1), ("per second", "rates", 4),
+        for row, subject, count in (("outage", "outage", 1), ("codec:", "rates", 4),
                                     ("JSON", "compression", 2), ("heartbeat", "heartbeats", 2),
                                     ("commits/s", "RDMA", 4), ("30 ms path", "long path", 1),
                                     ("commit in us, emulated", "commit time", 1),

@@ -38,14 +38,26 @@ class FirstTableTest(unittest.TestCase):
     def test_ratio_of_turns_ignores_noise_that_both_have_met(self):
         self.assertEqual(first_rows.compared("", "", [2, 20, 20], [1, 1, 10]).ratio.median, 2)
 
+    def test_printed_values_give_the_printed_factor(self):
+        for ours, theirs in (([90e3, 108e3, 110e3, 80e3, 70e3], [25e3, 20e3, 19e3, 14e3, 13e3]),
+                             ([3, 4, 10, 30, 45, 0], [1, 1, 5, 20, 10, 10]),
+                             ([1.149] * 6, [0.851] * 6)):
+            turns = [{"own": {"per_s": other}, "again": {"per_s": other}, "rdma": {"per_s": one}}
+                     for one, other in zip(ours, theirs) if one]
+            for row in (first_rows.compared("", "", ours, theirs),
+                        first_rows.raft_row("", turns, "rdma")):
+                cells = first_table.table([row]).splitlines()[2].replace(",", "").split("|")
+                factor = float(cells[5].partition("x")[0])
+                self.assertAlmostEqual(float(cells[2]) / float(cells[3]) / factor, 1, delta=0.015)
+
     def test_rows_that_need_namespaces_are_left_out_with_one_reason(self):
         with unittest.mock.patch.dict(os.environ, PATH="/nowhere"):
             answers = {question.subject: first_table.answer(question, pathlib.Path("/nowhere"))
-                       for question in first_rows.QUESTIONS[3:5]}
+                       for question in first_rows.QUESTIONS[2:4]}
         answers["CPU time"] = [first_rows.compared("CPU us", "plain TCP", [1234] * 5, [3.21] * 5)]
         text = " ".join(first_table.report(answers, is_busy=False).split())
-        self.assertIn("| CPU us | 1,200 | 3.2 | plain TCP | 384x worse | 384-384 |", text)
-        self.assertIn("Left out: the wait after a brief outage; rates on slow links. Reason: "
+        self.assertIn("| CPU us | 1,230 | 3.21 | plain TCP | 384x worse | 384-384 |", text)
+        self.assertIn("Left out: rates on slow links; compression on a slow link. Reason: "
                       "this user cannot create network namespaces", text)
 
     def test_note_on_queues_names_only_the_links_on_which_entries_waited(self):
@@ -57,7 +69,7 @@ class FirstTableTest(unittest.TestCase):
                 return first_rows.rates(pathlib.Path("/nowhere"))[0].note
 
         self.assertEqual(note("nothing", "nothing"), "")
-        self.assertRegex(note("nothing", "window 9 %"), r": window 9 % on 100 Mbit/s\.$")
+        self.assertRegex(note("nothing", "window 9 %"), r": window 9 % on 1 Gbit/s\.$")
 
     def test_fallback_row_has_the_pauses_and_the_lost_messages(self):
         cuts = [[{"pause_ms": ms + i, "lost": lost} for i in range(5)]
