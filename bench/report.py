@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""Makes reports from the JSON files of bench/replicate.
+"""Makes reports from the JSON files of hawser-bench and tools/benchmark (--json=RESULT).
 
-    bench/report.py RESULT...                    prints Markdown
-    bench/report.py --html=PAGE RESULT...        writes one HTML page with plots
-    bench/report.py --hgrm=DIRECTORY RESULT...   writes a percentile distribution for each workload
-                                                 and contestant, in the text format of HdrHistogram
-    bench/report.py --svg=FILE RESULT            writes the plot of a run with several rates
+    report.py RESULT...                    prints Markdown
+    report.py --html=PAGE RESULT...        writes one HTML page with plots
+    report.py --hgrm=DIRECTORY RESULT...   writes a percentile distribution for each workload
+                                           and contestant, in the text format of HdrHistogram
+    report.py --svg=FILE RESULT            writes the plot of a run with several rates
 """
 
 import argparse
@@ -17,9 +17,11 @@ import statistics
 import sys
 from collections import defaultdict
 
-from plots import Plot, by_rate, short
+sys.dont_write_bytecode = True  # An installation must not get files that its list lacks.
+from plots import Plot, by_rate, short  # noqa: E402
 
 PERCENTILES = [0, 25, 50, 75, 90, 95, 99, 99.5, 99.9, 99.95, 99.99]
+NOISY_FOREIGN_CORES = 0.2  # As in bench/report/report.cc.
 
 
 def size(entry_bytes):
@@ -99,6 +101,31 @@ def workloads(results):
     return grouped.items()
 
 
+def warnings(results: dict) -> list[str]:
+    """Returns the warnings that the benchmark has printed below its tables."""
+    cases = results["summary"]
+    # The kernel's count of busy time is too inexact for short rounds on mostly idle cores.
+    foreign = max((case["median"]["foreign_cores"] for case in cases
+                   if not ("overview" in case["workload"] and case["workload"]["rate"])), default=0)
+    found = []
+    if not results["optimized"]:
+        found.append("Not an optimized build: the times are not valid results.")
+    if foreign > NOISY_FOREIGN_CORES:
+        found.append(f"Other programs used up to {foreign:.1f} cores during the run: the times are "
+                     "not reliable.")
+    if any(case["workload"].get("emulated") for case in cases):
+        found.append("The emulated card is in shared memory. Its times are Hawser's own, not those "
+                     "of RDMA.")
+    return found
+
+
+def origin(results: dict) -> str:
+    """Returns the version, the date, and the commit if it is known."""
+    commit = results.get("commit", "unknown")
+    return (f"Hawser {results.get('version') or 'of an unknown version'}, {results['date']}"
+            + ("" if commit == "unknown" else f", commit {commit}"))
+
+
 def header(results):
     """Returns paragraphs that describe the run."""
     workload = results["summary"][0]["workload"]
@@ -115,17 +142,13 @@ def header(results):
         f"placement {results['placement']}, "
         f"{entries} {'entry' if entries == 1 else 'entries'} per message")
     lines += [
-        f"{results['date']}, commit {results['commit']}. Command: `{results['command']}`.",
+        f"{origin(results)}. Command: `{results['command']}`.",
         f"A leader and {followers} {'follower' if followers == 1 else 'followers'}, "
         f"{layout}, a response to "
         f"{'each message' if every == 1 else f'every {every} messages'}. Followers "
         f"{stored[workload['storage']]}. {length} per measurement, medians of "
         f"{results['rounds']} rounds. Bytes are counted by {results['counted_traffic']}.",
     ]
-    if not results["optimized"]:
-        lines.append("**Not an optimized build: the times are not valid results.**")
-    foreign = max(case["median"]["foreign_cores"] for case in results["summary"])
-    lines.append(f"Other programs used at most {foreign:.2f} cores (median of rounds).")
     return lines
 
 
@@ -135,7 +158,7 @@ def markdown_table(columns, rows):
 
 
 def markdown(results):
-    lines = ["\n\n".join(header(results))]
+    lines = ["\n\n".join([*header(results), *(f"**{text}**" for text in warnings(results))])]
     for name, cases in workloads(results):
         lines += ["", f"**{name}**", "",
                   *markdown_table(*latency_table(cases, results["reference"])), "",
@@ -251,8 +274,10 @@ def html_page(all_results):
     page = ""
     for results in all_results:
         for paragraph in header(results):
-            text = html.escape(paragraph.replace("**", "").replace("`", ""))
+            text = html.escape(paragraph.replace("`", ""))
             page += f"<p class=quiet>{text}</p>"
+        page += "".join(f"<p><strong>{html.escape(text)}</strong></p>"
+                        for text in warnings(results))
         page += "".join(rate_plots(results))
         found = distributions(results)
         for name, cases in workloads(results):
@@ -270,7 +295,7 @@ def read(path):
     with open(path, encoding="utf-8") as file:
         results = json.load(file)
     if results.get("benchmark") != "replicate" or results.get("schema_version") != 2:
-        sys.exit(f"{path} was not written by this version of bench/replicate")
+        sys.exit(f"{path} was not written by this version of hawser-bench")
     return results
 
 

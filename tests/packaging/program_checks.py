@@ -27,9 +27,12 @@ def check_programs(test: unittest.TestCase, prefix: str) -> None:
                        "--allow_debug_build"], cwd=directory, timeout=120)
         table = installed.run([f"{prefix}/bin/hawser-card", "run", "card",
                                f"{prefix}/bin/hawser-bench", "--contestants=hawser_rdma",
-                               "--entries=100", "--depth=1", "--rounds=1", "--allow_debug_build"],
-                              cwd=directory, timeout=120)
+                               "--entries=100", "--depth=1", "--rounds=1", "--allow_debug_build",
+                               "--json=run.json"], cwd=directory, timeout=120)
         test.assertIn("| hawser_rdma (emulated) |", table)
+        page = installed.run([f"{prefix}/share/hawser/bench/report.py", "--html=/dev/stdout",
+                              "run.json"], cwd=directory)
+        test.assertRegex(page, r"Hawser \d+\.\d.*The emulated card")
         dump = "".join(installed.run([f"{prefix}/bin/hawser-streamdump", path])
                        for path in glob.glob(f"{directory}/**/*.sent", recursive=True))
     messages = map(json.loads, dump.splitlines())

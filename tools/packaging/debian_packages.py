@@ -80,7 +80,8 @@ def packages(soversion: str, c_soversion: str, stage: Stage) -> list[Package]:
                 "the replication benchmark, an emulated RDMA card, and the key-value store of the "
                 "tutorial",
                 ["bin/*", install_files.CARD, "share/hawser/*", "share/man/*"], section="admin",
-                recommends=RDMA_PACKAGES, lintian_overrides=debian_files.BENCHMARK_OVERRIDE),
+                recommends=[*RDMA_PACKAGES, "python3"],  # Python runs the benchmark's report.py.
+                lintian_overrides=debian_files.BENCHMARK_OVERRIDE),
         Package(library, "transport for Raft messages over RDMA and gRPC",
                 "the shared libraries of the transport and of its admin server",
                 [f"{stage.libdir}/libhawser{part}.so.*" for part in ("", "_admin", "_status")],

@@ -151,6 +151,10 @@ class Installation:
         for name in ("admin/admin.proto", "admin/stream.proto"):
             self.copy(os.path.join(SOURCES, name), f"share/hawser/{name}")
 
+    def report_script(self) -> None:
+        for name, mode in (("bench/report.py", 0o755), ("bench/plots.py", 0o644)):
+            self.copy(os.path.join(SOURCES, name), f"share/hawser/{name}", mode)
+
     def documentation(self):
         installed = documents()
         for source, path in installed.items():
@@ -194,6 +198,7 @@ def install(built, prefix, libdir, destdir="", all_programs=False):
     installation.pkg_config(os.path.normpath(prefix))
     installation.cmake()
     installation.admin_protos()
+    installation.report_script()
     installation.documentation()
     installation.finish()
     return installation

@@ -28,6 +28,8 @@ endif()
 if(HAWSER_INSTALL)
   set_target_properties(replicate PROPERTIES EXCLUDE_FROM_ALL OFF)
   hawser_install_program(replicate hawser-bench)
+  install(PROGRAMS bench/report.py DESTINATION ${CMAKE_INSTALL_DATADIR}/hawser/bench)
+  install(FILES bench/plots.py DESTINATION ${CMAKE_INSTALL_DATADIR}/hawser/bench)
 endif()
 
 if(HAWSER_INSTALL AND HAWSER_RDMA)

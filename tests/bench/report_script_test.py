@@ -1,0 +1,56 @@
+#!/usr/bin/env python3
+"""Tests that the reports of bench/report.py have the version and the benchmark's warnings."""
+
+import collections
+import os
+import sys
+import unittest
+from typing import Any
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.realpath(__file__)), "../../bench"))
+import report  # noqa: E402
+
+
+def results_with(foreign_cores: float = 0.1, workload: dict[str, Any] | None = None,
+                 **fields: Any) -> dict[str, Any]:
+    """Returns the results of a run with one measurement, in which most numbers are 1."""
+    def ones(**values: Any) -> dict[str, Any]:
+        return collections.defaultdict(lambda: 1, values)
+
+    workload = ones(**{"contestant": "hawser", "rate": 0, "storage": "COPIED", "entry_bytes": 64,
+                       "max_entry_bytes": 64, **(workload or {})})
+    metrics = ones(foreign_cores=foreign_cores)
+    return ones(**{
+        "version": "7.8.9", "commit": "unknown", "optimized": True, "hosts": [], "goal": ones(),
+        "summary": [{"workload": workload, "median": metrics, "min": metrics, "max": metrics}],
+        "measurements": [ones(workload=workload, usage=[ones(), ones()], latencies=[ones()])],
+        **fields})
+
+
+class ReportScriptTest(unittest.TestCase):
+
+    def check(self, results: dict[str, Any], words: str, is_expected: bool = True) -> None:
+        for text in (report.markdown(results), report.html_page([results])):
+            self.assertEqual(is_expected, words in text, text)
+
+    def test_report_names_the_version_and_only_a_known_commit(self) -> None:
+        self.check(results_with(), "Hawser 7.8.9")
+        self.check(results_with(), "unknown", is_expected=False)
+        self.check(results_with(commit="abc1234"), "commit abc1234")
+
+    def test_each_warning_appears_only_with_its_cause(self) -> None:
+        for words, results in (("not reliable", results_with(foreign_cores=0.3)),
+                               ("not valid", results_with(optimized=False)),
+                               ("not those of RDMA", results_with(workload={"emulated": True}))):
+            with self.subTest(words):
+                self.check(results, words)
+                self.check(results_with(), words, is_expected=False)
+
+    def test_open_loop_of_the_overview_does_not_count_as_a_busy_machine(self) -> None:
+        results = results_with(foreign_cores=1, workload={"overview": {"name": "x"}, "rate": 100})
+        self.check(results, "not reliable", is_expected=False)
+
+
+if __name__ == "__main__":
+    unittest.main()
