@@ -4,6 +4,7 @@ from dataclasses import dataclass, field
 
 import skips
 from bazel_events import Case
+from parts import NAMES, Part
 
 SLOWEST_SHOWN = 10
 
@@ -39,16 +40,18 @@ class Results:
         self.seconds.update({f"{step}: {test}": seconds
                              for test, seconds in seconds_of_tests.items()})
 
-    def lines(self, seconds: float, left_out: list[str]) -> list[str]:
-        """Returns the end of the output. `left_out` has the names of the parts that did not run."""
+    def lines(self, seconds: float, selected: list[Part]) -> list[str]:
+        """Returns the end of the output of a run with the parts `selected`."""
         slowest = sorted(self.seconds, key=lambda test: -self.seconds[test])[:SLOWEST_SHOWN]
         lines = ["== the slowest tests"] if slowest else []
         lines += [f"{self.seconds[test]:7.1f} s  {test}" for test in slowest]
         lines.append("== the steps")
         lines += [f"{minutes(time):>9}  {step}" for step, time in self.step_seconds.items()]
         lines.append(f"== all steps took {minutes(seconds)}")
-        if left_out:
-            lines += [f"== parts that were left out: {', '.join(left_out)}",
+        if not self.failed:  # After a failure, some steps may not have run.
+            lines += [f"== covered ({part.name}): {part.subject}" for part in selected]
+        if others := [name for name in NAMES if name not in (part.name for part in selected)]:
+            lines += [f"== these parts have further tests: {', '.join(others)}",
                       "== tools/test PART runs one of them, and tools/test all runs all parts"]
         lines += [f"skipped: {line}" for line in self.skipped]
         lines += [f"FAILED: {line}" for line in self.failed]

@@ -162,8 +162,7 @@ def main() -> int:
     except KeyboardInterrupt:
         print("interrupted", file=sys.stderr)
         return 130
-    left_out = [part.name for part in parts.PARTS if part not in selected]
-    print(*results.lines(time.monotonic() - started, left_out), sep="\n", flush=True)
+    print(*results.lines(time.monotonic() - started, selected), sep="\n", flush=True)
     return 1 if results.failed else 0
 
 
