@@ -28,6 +28,9 @@ _RECOVERIES = {"hashicorp": "recovery*", "etcd": "recovery", "libraft": "recover
 _DEFAULT_TIMERS = {"openraft": " --election-ms=150"}
 # The other Rafts have short timers by default, or their member cannot change them.
 _TUNED_MS = {"hashicorp": 100, "libraft": 200}
+# The first seed of the draws that each release repeats. Other seeds make releases incomparable.
+_SEEDS = {"hashicorp": 510333, "etcd": 445985, "openraft": 227269, "nuraft": 957679,
+          "libraft": 830525}
 
 
 class Run(NamedTuple):
@@ -55,7 +58,7 @@ def _compare(table: str, raft: str, contests: tuple[str, ...], flags: str) -> Ru
 def _transport(short: bool) -> Iterator[Run]:
     yield Run("first_table", ("first",), 600, ("bench/first_table.py $PROGRAMS/first",),
               keeps_text=True)
-    flags = "--seconds=0.1 --rounds=1" if short else "--seconds=0.25 --rounds=5"
+    flags = "--seconds=0.02 " + ("--turns=2 --rounds=1" if short else "--turns=10 --rounds=7")
     yield Run("commits", ("replicate",), 300, tuple(
         f"$PROGRAMS/replicate --contestants={workload} {flags} --noprogress"
         for workload in ("hawser,tcp,etcd,grpc_batch --depth=1,256",
@@ -115,7 +118,7 @@ def _rdma_instructions(short: bool) -> Run:
 def _groups(short: bool) -> Iterator[Run]:
     yield Run("groups_overload", ("groups",), 300, (
         f"$PROGRAMS/groups --cases=overload --groups={1000 if short else '1000,100000'} --peers=2 "
-        "--seconds=0.3 --rounds=1",))
+        f"--seconds=0.3 --rounds={1 if short else 5}",))
     yield Run("groups_raft_rs", ("prefix", "many-groups"), 600, tuple(
         "LD_LIBRARY_PATH=$PREFIX/lib $PROGRAMS/many-groups bench --memory --load-only "
         f"--tick-ms 20000 --groups {groups} --seconds 1 --rounds {2 if short else 5}"
@@ -123,10 +126,13 @@ def _groups(short: bool) -> Iterator[Run]:
 
 
 def _draws(raft: str, short: bool) -> Run:
-    flags = "--draws=1 --repeats=1" if short else "--draws=10 --jobs=2"
+    """Returns a run with the draws of each release, and then some with new seeds."""
+    same, new = (("--draws=1 --repeats=1",) * 2 if short
+                 else ("--draws=10 --jobs=2", "--draws=5 --jobs=2"))
     # The exit code 1 reports a loss, which is a result too.
-    return Run(f"draws_{raft}", (raft,), 1200,
-               (f"{_driver('compare.py', raft)} {flags} || test $? = 1",), keeps_text=True)
+    return Run(f"draws_{raft}", (raft,), 1800,
+               tuple(f"{_driver('compare.py', raft)} {flags} || test $? = 1"
+                     for flags in (f"--seed={_SEEDS[raft]} {same}", new)), keeps_text=True)
 
 
 def runs(short: bool) -> list[Run]:

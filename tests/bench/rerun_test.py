@@ -51,6 +51,11 @@ class RerunTest(unittest.TestCase):
         self.assertFalse(self.measure(PRINT_TABLE, "exec sleep 600", limit_s=0.1))
         self.assertEqual(self.stored().commands, [PRINT_TABLE])
 
+    def test_draws_repeat_their_seeds_and_add_new_ones(self) -> None:
+        draws = [run for run in stored_runs.runs(short=False) if run.name.startswith("draws_")]
+        self.assertEqual([[True, False]] * len(stored_runs.RAFTS),
+                         [["--seed=" in command for command in run.commands] for run in draws])
+
     def test_each_run_has_a_stored_result_and_builds(self):
         runs = stored_runs.runs(short=False)
         stored = sorted(path.stem for path in (rerun.ROOT / "bench/results").iterdir())

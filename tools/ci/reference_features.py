@@ -1,14 +1,10 @@
 """Makes the tables about the transport alone in bench/RESULTS.md."""
 
-from stored_results import FIRST, Read, find, footer, load, rounded, table, whole
+from stored_results import (FIRST, Read, Row, find, first_cell, footer, load, range_of, rounded,
+                            table, whole)
 
-# The words for the rows of each table, by the first cells of the rows that the benchmark prints.
-_TRANSPORTS = {
-    "hawser": "Hawser",
-    "tcp": "plain TCP",
-    "etcd": "etcd's formats over TCP",
-    "grpc_batch": "gRPC stream with batches",
-}
+# The words for the rows or columns of each table, by the names that the benchmark prints.
+_TRANSPORTS = {"hawser": "Hawser", "etcd": "etcd's formats", "grpc_batch": "gRPC stream"}
 # In the order of the printed tables.
 _WORKLOADS = ("64 B, 1 in flight", "64 B, 256 in flight", "TLS, 64 B, 1 in flight",
               "TLS, 64 B, 256 in flight", "4 KiB, 256 in flight", "64 KiB, 16 in flight")
@@ -42,18 +38,28 @@ def first_table(read: Read) -> str:
     return f"```text\n{load(read, FIRST).text}```\n"
 
 
+def replicated(rows: list[Row]) -> dict[str, Row]:
+    """Returns a table of hawser-bench by the names of its transports, without "(emulated)"."""
+    return {first_cell(row).split()[0]: row for row in rows}
+
+
 def commits(read: Read) -> str:
+    def cells(workload: str, rows: dict[str, Row]) -> list[str]:
+        ours, tcp = rows["hawser"], rows["tcp"]
+        cpu = f"{rounded(ours['CPU s/M'])} / {rounded(tcp['CPU s/M'])}"
+        return [workload, f"{rounded(ours['p50 us'])} / {rounded(ours['p99'])}",
+                rounded(ours["entries/s"]),
+                *(range_of(rows[name]["p50 rel"]) if name in rows else "" for name in _TRANSPORTS),
+                "" if workload in _IN_FIRST_TABLE else cpu,
+                f"{whole(ours['B/entry'])} / {whole(tcp['B/entry'])}"]
+
     result = load(read, "commits")
     return table(
-        ("entries and transport", "p50 µs", "range of the p50", "p99 µs", "entries/s",
-         "CPU µs per entry", "bytes per entry"),
-        ([f"{workload}: {_TRANSPORTS[row['contestant']]}",
-          rounded(row["p50 us"]), row["min-max"].replace("-", " to "),
-          rounded(row["p99"]), rounded(row["entries/s"]),
-          "" if workload in _IN_FIRST_TABLE else rounded(row["CPU s/M"]),
-          whole(row["B/entry"])]
-         for workload, rows in zip(_WORKLOADS, result.tables, strict=True)
-         for row in rows)) + footer(result)
+        ("entries", "Hawser: p50 / p99 µs", "entries/s",
+         *(f"p50 ÷ TCP's: {words}" for words in _TRANSPORTS.values()),
+         "CPU µs per entry: Hawser / TCP", "bytes per entry: Hawser / TCP"),
+        (cells(workload, replicated(rows))
+         for workload, rows in zip(_WORKLOADS, result.tables, strict=True))) + footer(result)
 
 
 def added_bytes(read: Read, name: str) -> float:

@@ -6,8 +6,8 @@ from stored_results import Read, Row, find, footer, load, rounded, table, tenths
 def overload(read: Read) -> str:
     result = load(read, "groups_overload")
     return table(
-        ("groups", "millions of heartbeats per second", "when four times that is offered"),
-        ([whole(row["groups"]), tenths(row["capacity, million/s"]), tenths(row["delivered"])]
+        ("groups", "millions of heartbeats per second, under overload"),
+        ([whole(row["groups"]), tenths(row["delivered"])]
          for row in result.tables[0])) + footer(result)
 
 
@@ -17,12 +17,12 @@ def raft_rs(read: Read) -> str:
         cpu = find(rows, "CPU time of all nodes for a commit, µs")
         groups = next(iter(rate)).split()[0]  # The title of the first column begins with it.
         low, high = map(float, rate["range"].split(" to "))
-        factor = "not resolved" if low <= 1 <= high else f"{float(rate['Hawser / gRPC']):.2f}"
+        span = f"{low:.2f} to {high:.2f}"
         return [whole(groups), rounded(rate["Hawser"]), rounded(rate["gRPC"]),
-                f"{factor} ({low:.2f} to {high:.2f})", rounded(cpu["Hawser"]),
+                f"({span})" if low <= 1 <= high else span, rounded(cpu["Hawser"]),
                 rounded(cpu["gRPC"])]
 
     result = load(read, "groups_raft_rs")
-    return table(("groups", "commits/s: Hawser", "gRPC", "ratio (range)",
+    return table(("groups", "commits/s: Hawser", "gRPC", "ratio",
                   "CPU µs for a commit: Hawser", "gRPC"),
                  map(cells, result.tables)) + footer(result)

@@ -99,7 +99,7 @@ def rates(read: Read) -> str:
         _ratio(gain(load(read, f"rates_{name}").tables[0], f"2 members, {clients}", link))
         for link in LINKS]
         for clients in ("1 client", "64 clients") for name, title in RAFTS.items()}
-    return _plot("Commit rate divided by that of the tuned stock transport (more is better)",
+    return _plot("Commit rate of two members ÷ that of the tuned stock transport (more is better)",
                  ("Hawser over gRPC", "Hawser over emulated RDMA"), (_ORANGE, _BLUE), rows)
 
 

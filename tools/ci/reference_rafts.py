@@ -5,8 +5,8 @@ import re
 from collections import Counter
 from typing import Callable, Iterable, NamedTuple, Sequence
 
-from stored_results import (Read, Row, Stored, find, first_cell, footer, is_stored, load, rounded,
-                            table)
+from stored_results import (Read, Row, Stored, caveat, find, first_cell, footer, is_stored, load,
+                            range_of, rounded, table, tables_in)
 
 # The titles of the Rafts, by their names in tests/situations and bench/results.
 RAFTS = {"hashicorp": "hashicorp/raft", "etcd": "etcd", "openraft": "openraft",
@@ -78,11 +78,11 @@ def _gain_cell(rows: dict[str, Row], link: str) -> str:
     if not found:
         return "not resolved"
     span = f"{found.low:.2f} to {found.high:.2f}"
-    return span if found.is_resolved else f"not resolved ({span})"
+    return span if found.is_resolved else f"({span})"
 
 
 def _rates(results: list[tuple[str, Stored]], of_pairs: bool) -> str:
-    """Returns the ratios and the costs of the workloads with two members, or of all others."""
+    """Returns the ratios of the workloads with two members, or the ratios and costs of the rest."""
     workloads: dict[str, dict[str, Row]] = {}
     failed = ""
     for raft, result in results:
@@ -93,37 +93,47 @@ def _rates(results: list[tuple[str, Stored]], of_pairs: bool) -> str:
             workloads.setdefault(name, {each: {} for each in _TRANSPORTS})[row["transport"]] = row
             if row.get("failed runs"):
                 failed += f"\n{name} had {row['failed runs']} failed runs ({row['transport']}).\n"
-    titles = ("workload", *(f"{link} / tuned" for link in LINKS), "untuned, per second",
-              "tuned / untuned", "control / untuned")
-    ratios = table(titles, (
-        [name, *(_gain_cell(rows, link) for link in LINKS), *_figures(rows["stock"], "per s"),
-         *(rows[each].get("ratio (range)", "") for each in ("stock, tuned", "stock again"))]
+    members = "two members" if of_pairs else "three members"
+    ratios = table((members, *LINKS, "stock, per second"), (
+        [name, *(_gain_cell(rows, link) for link in LINKS), *_figures(rows["stock"], "per s")]
         for name, rows in workloads.items()))
+    if of_pairs:
+        return ratios + failed
+    return (f"{ratios}{failed}\n<details><summary>Latencies, CPU time, tuning and the control"
+            f"</summary>\n\n{_details(workloads)}\n</details>\n")
+
+
+def _details(workloads: dict[str, dict[str, Row]]) -> str:
+    """Returns the costs of each transport, and the ratios between the stock clusters."""
+    def costs(row: Row) -> str:
+        """Returns nothing for a snapshot, whose figures are not those of commits."""
+        figures = _figures(row, "p50 µs", "p99 µs", "CPU µs")
+        return " / ".join(figures) if all(figures) else ""
+
     shown = [each for each in _TRANSPORTS if each != "stock again"]
-    costs = table(("µs for a commit: p50 / p99 / CPU time of all members", *shown), (
-        [name, *(" / ".join(filter(None, _figures(rows[each], "p50 µs", "p99 µs", "CPU µs")))
-                 for each in shown)]
-        for name, rows in workloads.items() if rows["stock"].get("CPU µs")))
-    return (f"{ratios}{failed}\n<details><summary>Latencies and CPU time</summary>\n\n{costs}\n"
-            f"</details>\n{footer(*(result for _, result in results))}")
+    titles = ("µs for a commit: p50 / p99 / CPU time of all members", *shown, "tuned ÷ stock",
+              "control ÷ stock")
+    return table(titles, (
+        [name, *(costs(rows[each]) for each in shown),
+         *(range_of(rows[each].get("ratio (range)", ""))
+           for each in ("stock, tuned", "stock again"))]
+        for name, rows in workloads.items()))
 
 
 def rates(read: Read) -> str:
-    results = _load_all(read, "rates", (name for name in RAFTS if name != "libraft"))
-    return _rates([*results.items(), *_load_all(read, "runs", ("hashicorp",)).items()],
-                  of_pairs=False)
-
-
-def libraft(read: Read) -> str:
-    return _rates(list(_load_all(read, "rates", ("libraft",)).items()), of_pairs=False)
+    results = [*_load_all(read, "rates").items(), *_load_all(read, "runs", ("hashicorp",)).items()]
+    return _rates(results, of_pairs=False) + footer(*(result for _, result in results))
 
 
 def syncs(read: Read) -> str:
-    return _rates(list(_load_all(read, "syncs", ("libraft", "nuraft")).items()), of_pairs=False)
+    results = _load_all(read, "syncs", ("libraft", "nuraft"))
+    return _rates(list(results.items()), of_pairs=False) + footer(*results.values())
 
 
 def over_card(read: Read) -> str:
-    return _rates(list(_load_all(read, "rates").items()), of_pairs=True)
+    """Returns the table for two members, whose commands are those that `rates` lists."""
+    results = _load_all(read, "rates")
+    return f"{_rates(list(results.items()), of_pairs=True)}{caveat(*results.values())}\n"
 
 
 def compression(read: Read) -> str:
@@ -168,10 +178,15 @@ def waits(read: Read) -> str:
          if wait(result, "kill", variant))) + footer(*results.values())
 
 
+def fallback_results(read: Read) -> dict[str, Stored]:
+    """Returns the results of the Rafts that have one, by their titles."""
+    return _load_all(read, "fallback",
+                     (name for name in RAFTS if is_stored(read, f"fallback_{name}")))
+
+
 def fallbacks(read: Read) -> str:
     """Returns the table of the Rafts that have a result, and names the others."""
-    results = _load_all(read, "fallback",
-                        (name for name in RAFTS if is_stored(read, f"fallback_{name}")))
+    results = fallback_results(read)
     missing = ", ".join(title for title in RAFTS.values() if title not in results)
     note = f"No result is stored for {missing}; `bench/rerun.py fallback` measures it.\n"
     if not results:
@@ -182,12 +197,19 @@ def fallbacks(read: Read) -> str:
             + (f"\n{note}" if missing else "") + footer(*results.values()))
 
 
-def _draw_totals(result: Stored) -> list[str]:
-    """Returns the cells of one Raft in the table of random scenarios."""
-    def count(words: str) -> str:
-        return re.findall(rf"(\d+) {words}", result.text)[-1]
+def _draw_sets(result: Stored) -> dict[str, str]:
+    """Returns the output of each command, by the words for its kind of seeds."""
+    kinds = ("fixed" if "--seed=" in command else "new"
+             for command in result.commands if "--draws=" in command)
+    return dict(zip(kinds, re.findall(r"(?s).*?\d+ had CPUs", result.text), strict=True))
 
-    losses = [row["lost"] for row in result.tables[0] if row["lost"]]
+
+def _draw_totals(output: str) -> list[str]:
+    """Returns the cells of one command in the table of random scenarios."""
+    def count(words: str) -> str:
+        return re.findall(rf"(\d+) {words}", output)[-1]
+
+    losses = [row["lost"] for row in tables_in(output)[0] if row["lost"]]
     reasons = Counter(reason for cell in losses
                       for reason in re.findall(r"(?:^|\(|, )([a-z][\w ]*?) \d", cell))
     mostly = count("lost in most runs")
@@ -198,8 +220,9 @@ def _draw_totals(result: Stored) -> list[str]:
 
 def _draw_caveats(raft: str, result: Stored) -> str:
     """Returns a warning if CPU time may have limited many runs, which can hide a loss."""
-    pairs, busy = re.findall(r"(\d+) pairs of runs: .* (\d+) had CPUs", result.text)[-1]
-    if 4 * int(busy) <= int(pairs):
+    counts = re.findall(r"(\d+) pairs of runs: .* (\d+) had CPUs", result.text)
+    pairs, busy = (sum(map(int, column)) for column in zip(*counts))
+    if 4 * busy <= pairs:
         return ""
     return f"\nWith {raft}, CPU time may have limited {busy} of the {pairs} runs, with repeats.\n"
 
@@ -210,5 +233,6 @@ def draws(read: Read) -> str:
     return table(
         ("Raft", "scenarios compared", "lost at least once", "lost in most runs, or by a failure",
          "what was worse (scenarios)", "failed runs: Hawser / stock"),
-        ([raft, *_draw_totals(result)] for raft, result in results.items())
+        ([f"{raft}, {kind} seeds", *_draw_totals(output)]
+         for raft, result in results.items() for kind, output in _draw_sets(result).items())
     ) + notes + footer(*results.values())

@@ -110,6 +110,14 @@ def tenths(text: str) -> str:
     return re.sub(r"\d+\.\d+", lambda number: f"{float(number[0]):.1f}", text)
 
 
+def range_of(verdict: str) -> str:
+    """Returns the range of a printed ratio, in parentheses if the ratio is not resolved."""
+    span = re.search(r"[\d.]+ to [\d.]+", verdict)
+    if not span:
+        return verdict
+    return f"({span[0]})" if "not resolved" in verdict else span[0]
+
+
 def table(titles: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
     """Returns a table in Markdown with names in its first column, and numbers in the others."""
     head, *lines = (f"| {' | '.join(cells)} |\n" for cells in (titles, *rows))
