@@ -40,7 +40,6 @@ class Run(NamedTuple):
     limit_s: int
     commands: tuple[str, ...]  # Lines of one script. Each of them must succeed.
     keeps_text: bool = False  # Otherwise, only the tables of the output are stored.
-    is_optional: bool = False  # RESULTS.md then says that the result is missing.
 
 
 def _driver(program: str, raft: str) -> str:
@@ -107,7 +106,7 @@ def _fallback(raft: str, short: bool) -> Run:
     handed = "MEMBER_HANDED=1 " * (raft == "hashicorp")
     return Run(f"fallback_{raft}", (raft,), 600, (
         f"{handed}tests/situations/fallback.py {raft} $PREFIX $MEMBERS/{raft} "
-        f"--card=$MEMBERS/libhawser_card.so --cuts={1 if short else 20}",), is_optional=True)
+        f"--card=$MEMBERS/libhawser_card.so --cuts={1 if short else 20}",))
 
 
 def _rdma_instructions(short: bool) -> Run:

@@ -59,8 +59,7 @@ class RerunTest(unittest.TestCase):
     def test_each_run_has_a_stored_result_and_builds(self):
         runs = stored_runs.runs(short=False)
         stored = sorted(path.stem for path in (rerun.ROOT / "bench/results").iterdir())
-        self.assertEqual(sorted(run.name for run in runs
-                                if not run.is_optional or run.name in stored), stored)
+        self.assertEqual(sorted(run.name for run in runs), stored)
         self.assertLessEqual({need for run in runs for need in run.needs},
                              {*stored_runs.MEMBER_BUILDS, *stored_runs.PROGRAM_BUILDS})
 

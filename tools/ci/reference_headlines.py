@@ -6,7 +6,7 @@ tests/tidy/references_test.py compares the sentences around them with the same r
 import os
 
 from reference_features import added_bytes, replicated
-from reference_rafts import LINKS, RAFTS, Gain, fallback_results, gain
+from reference_rafts import LINKS, RAFTS, Gain, gain
 from stored_results import FIRST, Read, caveat, first_cell, load, rounded, systems, table, whole
 
 CLIENTS = ("1 client", "64 clients")
@@ -52,16 +52,13 @@ def _benchmark(read: Read, name: str, number: int, column: str, unit: str,
             f"{rounded(rows[theirs][column])}{unit} ({baseline})"]
 
 
-def _fallback(read: Read) -> list[list[str]]:
-    """Returns the rows for the medians and the losses of all Rafts that have a result."""
-    rows = [result.tables[0][0] for result in fallback_results(read).values()]
-    if not rows:
-        return []
+def _fallback(read: Read) -> list[str]:
+    """Returns the cells for the median pauses and the losses of all Rafts."""
+    rows = [load(read, f"fallback_{raft}").tables[0][0] for raft in RAFTS]
     pauses = [float(row["median pause, ms"]) for row in rows]
     span = " to ".join(dict.fromkeys(map(whole, (min(pauses), max(pauses)))))
     cuts, lost = (sum(int(row[title]) for row in rows) for title in ("cuts", "lost messages"))
-    return [["fallback to gRPC: a Raft's median pause", f"{span} ms",
-             f"none; {lost} messages lost in {cuts} cuts"]]
+    return [f"{span} ms; {lost} messages lost in {cuts} cuts", ""]
 
 
 def transport(read: Read) -> str:
@@ -70,7 +67,7 @@ def transport(read: Read) -> str:
     return table(("", "Hawser", "baseline"), (
         ["commit on RDMA, two polling nodes",
          *_first(read, "emulated RDMA, polled", "Hawser on gRPC", " µs")],
-        *_fallback(read),
+        ["fallback: each Raft's median pause", *_fallback(read)],
         ["codec: bytes of overhead, without framing", f"{ours:g}", f"{etcd:g} (etcd's formats)"],
         ["codec: entries/s at 100 Mbit/s", *_first(read, "on 100 Mbit/s", "etcd's formats")],
         ["CPU time over gRPC, one entry",

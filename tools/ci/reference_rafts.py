@@ -5,8 +5,8 @@ import re
 from collections import Counter
 from typing import Callable, Iterable, NamedTuple, Sequence
 
-from stored_results import (Read, Row, Stored, caveat, find, first_cell, footer, is_stored, load,
-                            range_of, rounded, table, tables_in)
+from stored_results import (Read, Row, Stored, caveat, find, first_cell, footer, load, range_of,
+                            rounded, table, tables_in)
 
 # The titles of the Rafts, by their names in tests/situations and bench/results.
 RAFTS = {"hashicorp": "hashicorp/raft", "etcd": "etcd", "openraft": "openraft",
@@ -178,23 +178,12 @@ def waits(read: Read) -> str:
          if wait(result, "kill", variant))) + footer(*results.values())
 
 
-def fallback_results(read: Read) -> dict[str, Stored]:
-    """Returns the results of the Rafts that have one, by their titles."""
-    return _load_all(read, "fallback",
-                     (name for name in RAFTS if is_stored(read, f"fallback_{name}")))
-
-
 def fallbacks(read: Read) -> str:
-    """Returns the table of the Rafts that have a result, and names the others."""
-    results = fallback_results(read)
-    missing = ", ".join(title for title in RAFTS.values() if title not in results)
-    note = f"No result is stored for {missing}; `bench/rerun.py fallback` measures it.\n"
-    if not results:
-        return note
+    results = _load_all(read, "fallback")
     rows = {raft: result.tables[0][0] for raft, result in results.items()}
-    return (table(list(next(iter(rows.values()))),
-                  ([raft, *list(row.values())[1:]] for raft, row in rows.items()))
-            + (f"\n{note}" if missing else "") + footer(*results.values()))
+    return table(list(next(iter(rows.values()))),
+                 ([raft, *list(row.values())[1:]] for raft, row in rows.items())
+                 ) + footer(*results.values())
 
 
 def _draw_sets(result: Stored) -> dict[str, str]:

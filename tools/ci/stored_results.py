@@ -74,14 +74,6 @@ def load(read: Read, name: str) -> Stored:
     return result
 
 
-def is_stored(read: Read, name: str) -> bool:
-    try:
-        read(f"bench/results/{name}.txt")
-    except FileNotFoundError:
-        return False
-    return True
-
-
 def first_cell(row: Row) -> str:
     return next(iter(row.values()))
 
