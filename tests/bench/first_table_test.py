@@ -41,7 +41,7 @@ class FirstTableTest(unittest.TestCase):
     def test_printed_values_give_the_printed_factor(self):
         for ours, theirs in (([90e3, 108e3, 110e3, 80e3, 70e3], [25e3, 20e3, 19e3, 14e3, 13e3]),
                              ([3, 4, 10, 30, 45, 0], [1, 1, 5, 20, 10, 10]),
-                             ([1.149] * 6, [0.851] * 6)):
+                             ([6, 7, 7.4, 9, 24], [1] * 5), ([1.149] * 6, [0.851] * 6)):
             turns = [{"own": {"per_s": other}, "again": {"per_s": other}, "rdma": {"per_s": one}}
                      for one, other in zip(ours, theirs) if one]
             for row in (first_rows.compared("", "", ours, theirs),
