@@ -231,8 +231,28 @@ SendResult Node::Send(NodeId node, GroupId group, const MessageView& message, Ho
                               : SendFromOutside(node, group, message, hold);
 }
 
+ABSL_ATTRIBUTE_COLD void Node::CheckPrediction(const MessageView& message) {
+  constexpr uint64_t kContextsInARowMax = 100;  // A rare context costs little.
+  if (message.type != MessageType::kApp || warned_of_prediction_) return;
+  const bool has_context = message.context.data() != nullptr;
+  if (!has_context) contexts_in_a_row_ = 0;
+  const char* cause = nullptr;
+  if (has_context && message.context.empty()) {
+    cause = "a view of an empty string counts as a context; set context only if it has bytes";
+  } else if (has_context && ++contexts_in_a_row_ >= kContextsInARowMax) {
+    cause = "each of them has a context; leave it out if you can";
+  } else if (message.snapshot != nullptr) {
+    cause = "they point to a snapshot; set that field only in a MsgSnap";
+  }
+  if (cause == nullptr || warned_of_prediction_.exchange(true)) return;
+  const LogScope log(options_.node_id, &options_.log_sink);
+  Log(LogLevel::kWarning,
+      absl::StrCat("HAWSER_SELF_CHECK: appends are neither predicted nor merged, because ", cause));
+}
+
 ABSL_ATTRIBUTE_NOINLINE SendResult Node::SendWithHoldCheck(NodeId node, GroupId group,
                                                            const MessageView& message, Hold hold) {
+  CheckPrediction(message);
   const bool checks = NeedsCheck(message, hold);
   if (checks) hold = CheckedHold(message, hold);
   const SendResult result = loop_.OnLoopThread() ? SendHere(node, group, message, hold)

@@ -203,6 +203,9 @@ class Node final {
   // Returns kAccepted, or why `message` cannot be sent to any node.
   SendResult Check(const MessageView& message, size_t size_bound);
   void LogTooLarge(const MessageView& message, size_t size_bound);
+  // With HAWSER_SELF_CHECK, warns once if a field that is set by mistake prevents the prediction of
+  // appends.
+  void CheckPrediction(const MessageView& message);
   // Implement Send and SendBatch with HAWSER_SELF_CHECK.
   SendResult SendWithHoldCheck(NodeId node, GroupId group, const MessageView& message, Hold hold);
   void SendPartWithHoldChecks(absl::Span<BatchMessage> messages);
@@ -260,6 +263,9 @@ class Node final {
   std::atomic<State> state_{State::kNew};
   std::atomic<CallId> last_call_{0};
   std::atomic<uint64_t> too_large_{0};  // The number of messages that were refused as kTooLarge.
+  // For CheckPrediction: how many consecutive appends have had a context.
+  std::atomic<uint64_t> contexts_in_a_row_{0};
+  std::atomic<bool> warned_of_prediction_{false};
 
   Mutex stop_mu_;  // Held by Stop, so that a second caller waits for the first.
   Mutex mu_;

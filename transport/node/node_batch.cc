@@ -36,6 +36,7 @@ size_t Node::SendBatch(absl::Span<BatchMessage> messages) {
 void Node::SendPartWithHoldChecks(absl::Span<BatchMessage> messages) {
   std::vector<BatchMessage> checked(messages.begin(), messages.end());
   for (BatchMessage& each : checked) {
+    CheckPrediction(each.message);
     if (NeedsCheck(each.message, each.hold)) each.hold = CheckedHold(each.message, each.hold);
   }
   SendPart(absl::MakeSpan(checked));

@@ -104,6 +104,7 @@ CallId Node::CallAppend(NodeId node, GroupId group, const MessageView& message, 
     Refuse(hold, std::move(done), checked);
     return ++last_call_;
   }
+  if (core_.turn()->checks_holds()) CheckPrediction(message);
   if (NeedsCheck(message, hold)) hold = CheckedHold(message, hold);
   MessageView of_call = message;
   of_call.zero_fields |= kCallBit;
