@@ -115,5 +115,5 @@ HEADERS_OF_APPLICATIONS = (
 # Functions of these headers that were released before they had a user outside of tests.
 UNUSED_FUNCTIONS = (
     "CallAppend", "CallWithContent", "OnCallAppend", "OnNotRaftpb", "RegisterContentEndpoint",
-    "RegisterMemory", "WriteMemory",
+    "RegisterMemory",
 )
