@@ -21,6 +21,7 @@
 #include <deque>
 #include <iostream>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <string>
 #include <thread>
@@ -38,6 +39,10 @@ using hawser::NodeId;
 
 constexpr NodeId kLeader = 1;
 constexpr hawser::GroupId kGroup = 0;
+constexpr size_t kLentBytesMin = 64 * 1024;  // Smaller entries are cheap to copy.
+
+// The data of an entry. It never changes, and the log shares it with Hawser.
+using Data = std::shared_ptr<const std::string>;
 
 // What the leader and the followers have in common.
 class Replica : public hawser::RaftHandler {
@@ -54,17 +59,17 @@ class Replica : public hawser::RaftHandler {
 
  protected:
   // Returns false if the message is refused, because its queue is full or `node` is down.
-  bool Send(NodeId node, MessageType type, MessageView message) {
+  bool Send(NodeId node, MessageType type, MessageView message, hawser::Hold hold = {}) {
     message.type = type;
     message.from = id_;
     message.to = node;
     message.term = term_;
-    return transport_->Send(node, kGroup, message) == hawser::SendResult::kAccepted;
+    return transport_->Send(node, kGroup, message, hold) == hawser::SendResult::kAccepted;
   }
 
   void Commit(uint64_t index) {
     for (; commit_ < index; ++commit_) {
-      Print(absl::StrCat("entry ", commit_ + 1, ": ", log_[commit_]));
+      Print(absl::StrCat("entry ", commit_ + 1, ": ", *log_[commit_]));
     }
   }
 
@@ -74,7 +79,7 @@ class Replica : public hawser::RaftHandler {
   hawser::Transport* transport_ = nullptr;
   uint64_t term_ = 0;  // The leader's start time.
   uint64_t commit_ = 0;
-  std::vector<std::string> log_;
+  std::vector<Data> log_;
 };
 
 // Handles responses inside the callbacks, which it can do because it never waits for a disk.
@@ -84,7 +89,7 @@ class Leader : public Replica {
 
   void Run() override {
     std::thread([this] {
-      for (std::string line; std::getline(std::cin, line);) Propose(line);
+      for (std::string line; std::getline(std::cin, line);) Propose(std::move(line));
     }).detach();
     // Each tick sends a heartbeat, or what could not be sent earlier.
     for (;; absl::SleepFor(absl::Milliseconds(100))) {
@@ -129,12 +134,17 @@ class Leader : public Replica {
     return static_cast<int64_t>(data.size()) <= transport_->PayloadBytesMax(node, /*entries=*/1);
   }
 
-  void Propose(const std::string& data) {
+  void Propose(std::string data) {
     // An entry that no follower can receive would block all later ones.
     if (!Fits(2, data) && !Fits(3, data)) return Print("refused: the line is too long");
     const std::lock_guard<std::mutex> lock(mutex_);
-    log_.push_back(data);
+    log_.push_back(std::make_shared<std::string>(std::move(data)));
     for (const NodeId node : {2, 3}) SendAppends(node);
+  }
+
+  // Returns a Hold that keeps `data` alive, even if the log drops it. Hawser then needs no copy.
+  static hawser::Hold Lend(const Data& data) {
+    return {[](void* share) { delete static_cast<Data*>(share); }, new Data(data)};
   }
 
   // Sends the unsent entries without waiting for responses, or else only the commit index.
@@ -145,13 +155,17 @@ class Leader : public Replica {
       append.log_term = append.index == 0 ? 0 : term_;
       append.commit = commit_;
       hawser::EntryView entry;
-      if (append.index < log_.size() && Fits(node, log_[append.index])) {
+      hawser::Hold hold;
+      if (append.index < log_.size() && Fits(node, *log_[append.index])) {
         entry.term = term_;
         entry.index = append.index + 1;
-        entry.data = log_[append.index];
+        entry.data = *log_[append.index];
         append.entries = absl::MakeConstSpan(&entry, 1);
+        if (entry.data.size() >= kLentBytesMin) hold = Lend(log_[append.index]);
       }
-      if (!Send(node, MessageType::kApp, append) || append.entries.empty()) return;
+      const bool accepted = Send(node, MessageType::kApp, append, hold);
+      if (!accepted && !hold.empty()) hold.release(hold.argument);  // Hawser has not taken it.
+      if (!accepted || append.entries.empty()) return;
     } while (++sent_[node] < log_.size());
   }
 
@@ -172,8 +186,9 @@ class Follower : public Replica {
                  hawser::Lease lease) override {
     if (message.type != MessageType::kApp) return;
     hawser::OwnedMessage owned(message, std::move(lease));  // `message` ends with this call.
-    const std::lock_guard<std::mutex> lock(mutex_);
+    std::unique_lock<std::mutex> lock(mutex_);
     inbox_.push_back(std::move(owned));
+    lock.unlock();  // Otherwise the woken thread would first wait for the mutex.
     arrived_.notify_one();
   }
 
@@ -196,7 +211,7 @@ class Follower : public Replica {
       commit_ = 0;
     }
     for (const hawser::EntryView& entry : append.entries) {
-      if (entry.index == log_.size() + 1) log_.emplace_back(entry.data);
+      if (entry.index == log_.size() + 1) log_.push_back(std::make_shared<std::string>(entry.data));
     }
     Commit(std::min<uint64_t>(append.commit, log_.size()));
     MessageView response;
@@ -228,6 +243,7 @@ int main(int argc, char** argv) {
   options.cluster_id = "log";
   options.listen_address = words[id] + ":7001";
   options.rdma_listen_address = "0.0.0.0:0";  // All RDMA cards, if there are any.
+  options.merge_runs = true;  // Is safe, because a response confirms all entries up to its index.
   admin.listen_address = words[id] + ":7101";
   admin.http_address = words[id] + ":7201";
   admin.change_token_file = "admin.token";

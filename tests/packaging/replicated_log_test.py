@@ -9,6 +9,7 @@ import subprocess
 import time
 import unittest
 from pathlib import Path
+from unittest import mock
 
 import installed
 
@@ -122,6 +123,16 @@ class ReplicatedLogTest(unittest.TestCase):
         self.propose(10)
         self.wait_for(1, "refused: the line is too long")
         self.check_logs(1, 2)
+
+    def test_lent_entries_arrive_unchanged_after_refusals(self) -> None:
+        self.enterContext(mock.patch.dict(self.environment, HAWSER_SELF_CHECK="1"))
+        self.start(1)
+        self.start(2)
+        self.log = [random.randbytes(size).hex() for size in (32767, 32768, 1, 600000, 32769)]
+        print(*self.log, sep="\n", file=self.nodes[1].stdin, flush=True)
+        self.check_logs(1, 2)
+        self.start(3)
+        self.check_logs(3)
 
     def test_restarted_leader_begins_a_new_log(self) -> None:
         self.start(2)
