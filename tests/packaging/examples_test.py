@@ -198,6 +198,30 @@ class ExamplesTest(unittest.TestCase):
         self.assertEqual(wanted, {version: "1" if found_value in ("1", "TRUE") else "0"
                                   for version, found_value in found.items()})
 
+    def protobuf_of_project(self, number: int) -> str:
+        """Returns the commands of a project that builds this version of protobuf itself."""
+        directory = os.path.join(self.scratch, f"protobuf_{number}")
+        os.makedirs(f"{directory}/google/protobuf/stubs")
+        with open(f"{directory}/google/protobuf/stubs/common.h", "w", encoding="utf-8") as file:
+            file.write(f"#define GOOGLE_PROTOBUF_VERSION {number}\n")
+        return ("add_library(own INTERFACE)\nadd_library(protobuf::libprotobuf ALIAS own)\n"
+                f"target_include_directories(own INTERFACE $<BUILD_INTERFACE:{directory}>)")
+
+    def test_other_protobuf_is_named_unless_the_project_allows_it(self) -> None:
+        other = self.protobuf_of_project(3014000)
+        conflict = r"(?s)Hawser uses protobuf 3\.21.* found protobuf 3\.14\.0.*a part of"
+        with self.assertRaisesRegex(AssertionError, conflict):
+            self.configure("afterwards", other)
+        # Hawser has no version 99, so only the second call finds it.
+        with self.assertRaisesRegex(AssertionError, conflict):
+            self.configure("before", other, "find_package(hawser REQUIRED)", version="99 QUIET")
+        self.configure("allowed", "set(HAWSER_ALLOW_OTHER_PROTOBUF ON)", other)
+
+    def test_protobuf_with_the_same_library_is_accepted(self) -> None:
+        again = "find_package(hawser REQUIRED)"
+        self.configure("same", "find_package(Protobuf REQUIRED)", again)
+        self.configure("patch", self.protobuf_of_project(3021001), again)
+
     def test_hello_ends_if_connecting_is_slow(self):
         objects = [self.compile(CXX, os.path.join(EXAMPLES, "hello.cc"), "hawser")]
         source = os.path.join(self.scratch, "slow_connect.c")
@@ -272,7 +296,7 @@ class ExamplesTest(unittest.TestCase):
     def test_documentation_is_installed(self):
         files = installed.files_below(os.path.join(self.prefix, "share/doc/hawser"))
         for path in ("LICENSE", "operating/alerts.yml", "stream.svg", "examples/hello.cc",
-                     "examples/member.c"):
+                     "examples/member.c", "examples/raft_network.h", "examples/struct_fields.h"):
             self.assertIn(path, files)
 
     def test_admin_proto_compiles(self):

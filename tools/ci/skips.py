@@ -27,6 +27,7 @@ ALLOWED = (
 
     # Debian 12 has no client for conda-forge.
     Skip("tests", "//tests/packaging:conda_test *", "no conda client; *"),
+    Skip("tests", "//tests/packaging:own_protobuf_test *", "no conda client; *"),
 
     # The alert for lost RDMA needs Prometheus in the virtual machine, and no part runs it there.
     # tests/operating/alerts_test.yml checks the rule of this alert with given values.

@@ -35,6 +35,13 @@ def path_to_prefix(directory):
     return "/".join([".."] * len(directory.split("/")))
 
 
+def protobuf_version() -> str:
+    """Returns the version of the system's protobuf, with which Bazel has built the libraries."""
+    with open("/usr/include/google/protobuf/stubs/common.h", encoding="utf-8") as file:
+        (number,) = map(int, re.findall(r"(?m)^#define GOOGLE_PROTOBUF_VERSION (\d+)", file.read()))
+    return f"{number // 1000000}.{number // 1000 % 1000}.{number % 1000}"
+
+
 def documents():
     """Returns {path in the source tree: path below share/doc/hawser} for files and directories."""
     found = {}
@@ -143,9 +150,11 @@ class Installation:
                 text = file.read()
             for key, value in (("UP", path_to_prefix(directory)), ("LIBDIR", self.libdir),
                                ("VERSION", self.version), ("SOVERSION", self.soversion),
-                               ("C_SOVERSION", self.c_soversion)):
+                               ("C_SOVERSION", self.c_soversion),
+                               ("PROTOBUF_VERSION", protobuf_version())):
                 text = text.replace(f"@{key}@", value)
             self.write(f"{directory}/{name}", text)
+        self.copy(os.path.join(HERE, "cmake/one_protobuf.cmake"), f"{directory}/one_protobuf.cmake")
 
     def admin_protos(self) -> None:
         for name in ("admin/admin.proto", "admin/stream.proto"):

@@ -41,7 +41,8 @@ configure_file(${CMAKE_CURRENT_LIST_DIR}/hawserConfigVersion.cmake.in
   package/hawserConfigVersion.cmake @ONLY)
 install(EXPORT hawserTargets NAMESPACE hawser:: DESTINATION ${package})
 install(DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/package/ DESTINATION ${package})
-install(FILES ${CMAKE_CURRENT_LIST_DIR}/dependencies.cmake DESTINATION ${package})
+install(FILES ${CMAKE_CURRENT_LIST_DIR}/dependencies.cmake
+  ${CMAKE_CURRENT_LIST_DIR}/one_protobuf.cmake DESTINATION ${package})
 
 # The crate hawser-sys reads these files in the build directory.
 set(pkg_config ${CMAKE_CURRENT_BINARY_DIR}/lib/pkgconfig)

@@ -2,6 +2,7 @@
 # hawser_with_libraft.
 
 include(${CMAKE_CURRENT_LIST_DIR}/dependencies.cmake)
+include(${CMAKE_CURRENT_LIST_DIR}/one_protobuf.cmake)
 include(${CMAKE_CURRENT_LIST_DIR}/versions.cmake)
 
 hawser_find_transport_libraries(missing)
@@ -29,6 +30,12 @@ hawser_check_versions()
 if(missing)
   hawser_describe_missing(text Hawser ${missing})
   message(FATAL_ERROR "${text}\n${hawser_conda_hint}")
+endif()
+
+hawser_protobuf_of(hawser_protobuf protobuf::libprotobuf)
+if(NOT hawser_is_top_level)
+  hawser_check_protobuf_later("${CMAKE_SOURCE_DIR}" "${hawser_protobuf}"
+    "Find the protobuf of the project before you add Hawser, in a new build directory.")
 endif()
 
 set(found_rdma OFF)

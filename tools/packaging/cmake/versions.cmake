@@ -41,7 +41,12 @@ endfunction()
 # of an optional part has an unsupported version, and otherwise to "".
 function(hawser_check_version_of_part variable name)
   set(problem "")
-  if(name STREQUAL "admin" AND hawser_version_gRPC AND hawser_version_gRPC VERSION_LESS 1.51)
+  # A gRPC was built with the protobuf that is installed beside it.
+  hawser_protobuf_of(of_grpc gRPC::grpc++)
+  hawser_other_protobuf(other "${of_grpc}")
+  if(name STREQUAL "admin" AND other)
+    set(problem " needs a gRPC that uses protobuf ${other}, but found one with protobuf ${of_grpc}.")
+  elseif(name STREQUAL "admin" AND hawser_version_gRPC AND hawser_version_gRPC VERSION_LESS 1.51)
     message(WARNING "Hawser is not tested with gRPC below 1.51; HAWSER_ADMIN=OFF avoids it.")
   elseif(name STREQUAL "libraft" AND HAWSER_RAFT_VERSION AND HAWSER_RAFT_VERSION VERSION_LESS 0.22.1
          AND NOT HAWSER_RAFT_VERSION MATCHES "^0\\.15")

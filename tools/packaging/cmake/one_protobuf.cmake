@@ -1,0 +1,96 @@
+# Notices if a program would contain two versions of protobuf, whose symbols mix and crash it.
+# CMakeLists.txt includes this file, and so do both kinds of installed packages.
+
+# hawser_protobuf_of(VARIABLE TARGET...): sets VARIABLE to the version of the first protobuf among
+# the include directories of the targets, or to "".
+function(hawser_protobuf_of variable)
+  set(directories "")
+  foreach(target IN LISTS ARGN)
+    if(TARGET ${target})
+      get_target_property(more ${target} INTERFACE_INCLUDE_DIRECTORIES)
+      list(APPEND directories ${more})
+    endif()
+  endforeach()
+  _hawser_protobuf_in(version ${directories})
+  set(${variable} "${version}" PARENT_SCOPE)
+endfunction()
+
+# Reads the header, because a protobuf that the project builds itself sets no variable.
+function(_hawser_protobuf_in variable)
+  set(${variable} "" PARENT_SCOPE)
+  foreach(directory IN LISTS ARGN)
+    string(REGEX REPLACE "^\\$<BUILD_INTERFACE:|>$" "" directory "${directory}")
+    set(header "${directory}/google/protobuf/stubs/common.h")
+    if(NOT EXISTS "${header}")
+      continue()
+    endif()
+    file(STRINGS "${header}" line REGEX "^#define GOOGLE_PROTOBUF_VERSION ")
+    if(line MATCHES "([0-9]+)$")
+      set(number ${CMAKE_MATCH_1})
+      math(EXPR major "${number} / 1000000")
+      math(EXPR minor "${number} / 1000 % 1000")
+      math(EXPR patch "${number} % 1000")
+      set(${variable} ${major}.${minor}.${patch} PARENT_SCOPE)
+      return()
+    endif()
+  endforeach()
+endfunction()
+
+# hawser_other_protobuf(VARIABLE VERSION): sets VARIABLE to the version of protobuf that the project
+# has found in this directory if that conflicts with VERSION, and otherwise to "".
+function(hawser_other_protobuf variable version)
+  hawser_protobuf_of(found protobuf::libprotobuf protobuf::libprotobuf-lite libprotobuf)
+  if(NOT found)  # pkg_check_modules sets only variables.
+    _hawser_protobuf_in(found ${Protobuf_INCLUDE_DIRS} ${PROTOBUF_INCLUDE_DIRS}
+      ${protobuf_INCLUDE_DIRS})
+  endif()
+  # Up to 3.21, all patch releases of a version have the same shared library.
+  string(REGEX REPLACE "^([23]\\.[0-9]+)\\.[0-9]+$" "\\1" ours "${version}")
+  string(REGEX REPLACE "^([23]\\.[0-9]+)\\.[0-9]+$" "\\1" theirs "${found}")
+  if(HAWSER_ALLOW_OTHER_PROTOBUF OR NOT version OR ours VERSION_EQUAL theirs)
+    set(found "")
+  endif()
+  set(${variable} "${found}" PARENT_SCOPE)
+endfunction()
+
+function(_hawser_describe_conflict variable version remedy)
+  hawser_other_protobuf(other "${version}")
+  set(${variable} "" PARENT_SCOPE)
+  if(other)
+    # CMake does not wrap a line that begins with a space.
+    set(${variable} " Hawser uses protobuf ${version}, but this project has found protobuf ${other}.
+ A program with both crashes.
+ ${remedy}
+ See \"A project with its own protobuf\" in Hawser's packaging.md.
+ If no program links both, set HAWSER_ALLOW_OTHER_PROTOBUF=ON." PARENT_SCOPE)
+  endif()
+endfunction()
+
+function(_hawser_report_conflict version remedy)
+  _hawser_describe_conflict(text "${version}" "${remedy}")
+  if(text)
+    message(SEND_ERROR "${text}")
+  endif()
+endfunction()
+
+# hawser_check_protobuf_later(DIRECTORY VERSION REMEDY): fails the configuration if DIRECTORY has
+# found another protobuf at its end. Needs CMake 3.19.
+function(hawser_check_protobuf_later directory version remedy)
+  if(CMAKE_VERSION VERSION_GREATER_EQUAL 3.19)
+    cmake_language(EVAL CODE "cmake_language(DEFER DIRECTORY [[${directory}]]
+      CALL _hawser_report_conflict [[${version}]] [[${remedy}]])")
+  endif()
+endfunction()
+
+# hawser_check_installed_protobuf(VARIABLE VERSION): sets VARIABLE to an error text if the project
+# has found another protobuf than VERSION so far. Otherwise sets it to "", and checks again later.
+function(hawser_check_installed_protobuf variable version)
+  set(remedy "Instead of this installation, build Hawser as a part of the project, with its protobuf.")
+  _hawser_describe_conflict(text "${version}" "${remedy}")
+  if(text)
+    set(text "\n${text}")
+  else()
+    hawser_check_protobuf_later("${CMAKE_CURRENT_SOURCE_DIR}" "${version}" "${remedy}")
+  endif()
+  set(${variable} "${text}" PARENT_SCOPE)
+endfunction()
