@@ -67,6 +67,13 @@ class OlderReleases(Installation):
                 self.run_beside(commit)
 
 
+class AdapterReleases(OlderReleases):
+    """The tests before a release for a Raft whose snapshots can be large."""
+
+    def test_compaction_or_election_during_a_snapshot_causes_no_series_of_them(self) -> None:
+        self.situations("snapshot_compacted", "snapshot_reelected")
+
+
 class Cluster(Installation):
     """The tests for each Raft."""
     soak_flags: tuple[str, ...]
@@ -203,15 +210,15 @@ class Libraft(Adapter):
         self.assertEqual([12, 12], [len(cell["pauses"]) for cell in cells])
 
 
-class HashicorpReleases(OlderReleases):
+class HashicorpReleases(AdapterReleases):
     raft, programs = Hashicorp.raft, Hashicorp.programs
 
 
-class EtcdReleases(OlderReleases):
+class EtcdReleases(AdapterReleases):
     raft, programs = Etcd.raft, Etcd.programs
 
 
-class OpenraftReleases(OlderReleases):
+class OpenraftReleases(AdapterReleases):
     raft, programs = Openraft.raft, Openraft.programs
 
 
@@ -220,11 +227,11 @@ class RaftRsReleases(OlderReleases):
     variables = RaftRs.variables
 
 
-class NuraftReleases(OlderReleases):
+class NuraftReleases(AdapterReleases):
     raft, programs = Nuraft.raft, Nuraft.programs
 
 
-class LibraftReleases(OlderReleases):
+class LibraftReleases(AdapterReleases):
     raft, programs = Libraft.raft, Libraft.programs
 
 

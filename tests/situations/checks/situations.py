@@ -13,10 +13,15 @@ from driver.cluster import LONG_TIMEOUT_S, Cluster
 from driver.faults import MIB, Fault
 from driver.member import Member, Program, Unsupported
 from driver.network import AnyHost
-from waiting import NotYet, expect, until
+from waiting import Broken, Late, NotYet, expect, until
 
 # Longer than the election timeouts, Hawser's peer_silent_ms, and the 10 s of hashicorp/raft.
 OUTAGE_S = 12
+# Takes 6 s, so that it still travels after a compaction.
+LONG_SNAPSHOT_MIB = 2 * faults.SNAPSHOT_MIB
+# Two are needed. A busy machine can cause another election.
+SNAPSHOTS_MAX = 4
+STEP_DOWN_S = 4
 
 Situation = Callable[[Cluster], str | None]
 Role = Callable[[Cluster], Member]
@@ -124,6 +129,40 @@ def snapshot_with(fault: Fault | None, at_sender: bool, seconds: float, cluster:
     return f"{received_mib:.0f} MiB received"
 
 
+def _compact(cluster: Cluster, receiver: Member) -> None:
+    cluster.write(200, 64, 8)
+    for member in cluster.running():
+        if member is not receiver:
+            until(f"a snapshot of {member}",
+                  partial(member.request, "snapshot", LONG_SNAPSHOT_MIB, timeout_s=LONG_TIMEOUT_S),
+                  faults.DROP_LOG_PATIENCE_S)
+
+
+def _reelect(cluster: Cluster, receiver: Member) -> None:
+    """Lets the leader lose its quorum. It usually wins again, because its log is the longest."""
+    leader = cluster.leader()
+    (other,) = (member for member in cluster.members if member not in (leader, receiver))
+    with faults.frozen(cluster, receiver), faults.frozen(cluster, other):
+        with suppress(Late):  # Not every Raft's leader steps down.
+            until("the leader to step down",
+                  lambda: expect(not leader.status().leads, "it leads"), STEP_DOWN_S)
+
+
+def snapshot_outdated(event: Callable[[Cluster, Member], None], cluster: Cluster) -> str:
+    """An event during a snapshot can cause a second one. Its result must not cause more."""
+    receiver = cluster.follower()
+    before, term = receiver.host.received_bytes(), cluster.leader().status().term
+    with faults.receiving_snapshot(cluster, receiver, LONG_SNAPSHOT_MIB):
+        event(cluster, receiver)
+        cluster.await_writes()
+        cluster.check_histories()
+    snapshots = (receiver.host.received_bytes() - before) / MIB / LONG_SNAPSHOT_MIB
+    remark = f"the bytes of {snapshots:.1f} snapshots received"
+    if snapshots > SNAPSHOTS_MAX:
+        raise Broken(remark)
+    return f"{remark}, {cluster.leader().status().term - term} new terms"
+
+
 def shutdown_during(fault: Fault, of_leader: bool, cluster: Cluster) -> str:
     """The leader or a follower shuts down while entries or a snapshot wait for this follower."""
     follower, leader = cluster.follower(), cluster.leader()
@@ -181,7 +220,9 @@ def by_name(other: Program | None, card: Card | None) -> dict[str, Situation]:
     found: dict[str, Situation] = {
         "steady": steady, "slow_link": slow_link, "slow_follower": slow_follower,
         "replaced": replaced, "renamed": renamed,
-        "snapshot_slow": partial(snapshot_with, None, False, 0)}
+        "snapshot_slow": partial(snapshot_with, None, False, 0),
+        "snapshot_compacted": partial(snapshot_outdated, _compact),
+        "snapshot_reelected": partial(snapshot_outdated, _reelect)}
     outages: dict[str, tuple[Fault, float]] = {
         "killed": (faults.killed, 0), "frozen": (faults.frozen, OUTAGE_S),
         "cut": (faults.cut, OUTAGE_S)}
