@@ -233,6 +233,10 @@ class Transport {
   // `node` drops what it has received when the sender cancels or reaches its deadline, and 60 s
   // after the sender has ended. So do not cancel a snapshot because the leader steps down: the next
   // leader can continue it. `message` has at most 3 KiB.
+  //
+  // Report only the result of the latest snapshot for `node` and `group` to the Raft. A Raft like
+  // etcd's takes an older result for that of the running snapshot, and sends another one. That
+  // makes the running one fail, whose result causes the next, so the follower may never catch up.
   CallId SendSnapshot(NodeId node, GroupId group, const MessageView& message,
                       std::unique_ptr<ContentReader> content, absl::Time deadline, CallDone done,
                       ContentTimeouts timeouts = {});

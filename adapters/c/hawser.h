@@ -413,6 +413,9 @@ int64_t hawser_send(hawser_node* node, void* records, size_t bytes);
  * failure, and `text` has the reason. Returns 0, or -1 if the record is not a MsgSnap or `fd` is
  * negative.
  *
+ * Report only the result of the latest snapshot for a node to the Raft, which otherwise replaces
+ * the running one repeatedly. These records name no snapshot, so prefer hawser_start_content.
+ *
  * If the source of the snapshot fails, send a HAWSER_CANCEL before closing the pipe. A source that
  * stalls holds up only its own snapshot. The transfer fails if the peer is away for a minute.
  *

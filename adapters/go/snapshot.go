@@ -36,6 +36,9 @@ type snapshotTransfer struct {
 // snapshot_directory, and its Handler.SnapshotEnvelope gets a file. data is read like the content of
 // CallWithContent. Like io.CopyN, the function reads nothing after size bytes, and fails if there are
 // fewer.
+//
+// If the Raft starts another snapshot for the node, cancel the earlier one and wait for its end. Do
+// not report its result, which a Raft like etcd's would take for that of the later snapshot.
 func (n *Node) SendSnapshotEnvelope(ctx context.Context, e *Envelope, data io.Reader, size int64) error {
 	return n.sendSnapshot(ctx, e.parcel(), data, size)
 }

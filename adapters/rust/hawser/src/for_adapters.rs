@@ -35,6 +35,9 @@ impl Node {
     /// it. A source that stalls holds up only its own snapshot, which has no time limit while the peer is
     /// connected. To set one, use `tokio::time::timeout`.
     ///
+    /// If the Raft starts another snapshot for the node, drop the earlier future first. Report only the latest
+    /// result, because a Raft like etcd's would take an older one for that of the running snapshot.
+    ///
     /// The message has at most 3 KiB. `data` takes the place of its field `snapshot`.
     pub async fn send_snapshot_view(
         &self,

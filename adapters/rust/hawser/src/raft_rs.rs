@@ -6,7 +6,8 @@
 //!
 //! A small snapshot can be in the batch. For a large one, call [`crate::Node::call_with_content`] with the
 //! protobuf of the message as the request, and the data as the content. In both cases, call `report_snapshot`
-//! afterwards.
+//! afterwards, but only for the latest snapshot of that follower. raft-rs would take an older result for that of
+//! the running snapshot, and send another one.
 //!
 //! An append above `message_bytes_max` of either node cannot be in a batch. Send its protobuf with
 //! [`crate::Node::call_with_content`], and drop its repetitions meanwhile, as examples/many_groups does.
