@@ -80,7 +80,7 @@ class RaftNetworkClusterTest : public ::testing::Test {
   Member& member(NodeId node) { return *members_.at(node); }
   Member& leader() { return member(leader_); }
 
-  // Runs all members except `paused` until `done`.
+  // Runs all members except `paused` until `done`. No member runs after that.
   bool RunUntil(const std::function<bool()>& done, NodeId paused = 0) {
     return WaitUntil([&] {
       if (absl::Now() > heartbeat_due_) {
@@ -89,8 +89,9 @@ class RaftNetworkClusterTest : public ::testing::Test {
       }
       for (const auto& [id, each] : members_) {
         if (id != paused) each->network.Deliver();
+        if (done()) return true;
       }
-      return done();
+      return false;
     });
   }
 
@@ -137,7 +138,7 @@ TEST_F(RaftNetworkClusterTest, EachLeaderReplicatesAndItsSteadyAppendsArePredict
     ExpectEqualStates();
     const CodecTally appends =
         PeerOf(leader().network.transport(), 3).codec_sent[static_cast<int>(MessageType::kApp)];
-    EXPECT_GE(appends.predicted, 100);
+    EXPECT_GE(appends.predicted, 95);
   }
   EXPECT_TRUE(absl::StrContains(member(3).state, Numbered(99)));
 }

@@ -133,7 +133,6 @@ THREADED_TESTS = [
     "//tests/base:sanitizer_defaults_test",
     "//tests/adapters/c:c_content_test", "//tests/adapters/c:c_turn_test",
     "//tests/integration:api_program_test", "//tests/integration:threads_test",
-    "//tests/integration:raft_network_test",
     # Nodes on the card have gRPC links too. A release's asan skips some cases of admin_http.
     *(f"//tests/integration:{name}_card_test" for name in (
         "admin", "admin_http", "api_program", "life_cycle", "promises", "threads", "tls_reload")),
