@@ -276,6 +276,8 @@ TEST(RaftNetworkTest, AllFieldsOfProtobufMessagesArrive) {
   entry->set_term(9);
   entry->set_index(10);
   entry->set_data("data");
+  // With the same metadata, it could continue the first snapshot.
+  sent[2].mutable_snapshot()->mutable_metadata()->set_index(11);
   sent[2].mutable_snapshot()->set_data("");
   for (size_t i = 0; i < sent.size(); ++i) {
     a.network.Send(sent[i]);
