@@ -47,7 +47,7 @@ add_custom_target(first_table DEPENDS replicate urgent_bound)
 
 # The RDMA card in shared memory, and the program of tools/benchmark --card.
 if(HAWSER_RDMA)
-  file(GLOB sources CONFIGURE_DEPENDS card/*.cc)
+  file(GLOB sources CONFIGURE_DEPENDS ${hawser_tree}/tools/card/*.cc)
   add_library(hawser_card SHARED ${sources})
   target_compile_features(hawser_card PRIVATE cxx_std_17)
   target_compile_options(hawser_card PRIVATE -U_FORTIFY_SOURCE -fno-semantic-interposition)

@@ -38,7 +38,7 @@ absl::StatusOr<std::string> DeviceOf(const std::string& host);
 // Returns true if `device` is also an RDMA port.
 bool HasRdmaPort(const std::string& device);
 
-// The IP address of the emulated RDMA card (bench/card/card.h).
+// The IP address of the emulated RDMA card (tools/card/card.h).
 inline constexpr char kEmulatedCardHost[] = "192.0.2.1";
 
 // Returns true if this process has the emulated card, which hides all real ones.

@@ -41,7 +41,7 @@ def measure() -> list[Dump]:
         environment = {"PATH": os.environ["PATH"], "LD_LIBRARY_PATH": f"{prefix}/lib"}
         dumps = []
         for variant in ("card", "card_thread"):
-            card = {"LD_PRELOAD": os.path.abspath("bench/card/libhawser_card.so"),
+            card = {"LD_PRELOAD": os.path.abspath("tools/card/libhawser_card.so"),
                     "HAWSER_CARD": tempfile.mkdtemp(dir=scratch)}
             dumps += callgrind.count(program, variant, scratch, {**environment, **card})
         for variant in ("c++", "c", "c_turn", "thread", "other_thread", "tls"):

@@ -40,7 +40,7 @@ std::unique_ptr<Member> MakeMember(const std::string& variant, uint64_t id) {
     options.tls_ca_file = absl::StrCat(id, "/ca.pem");
   } else if (variant == "card" || variant == "card_thread") {
     options.link_policy = hawser::LinkPolicy::kRdma;
-    options.rdma_listen_address = "192.0.2.1:0";  // Exists only on the card (bench/card/card.h).
+    options.rdma_listen_address = "192.0.2.1:0";  // Exists only on the card (tools/card/card.h).
     options.allow_insecure_network = true;
   } else {
     Check(variant == "c++" || options.loop_mode == hawser::LoopMode::kThread,

@@ -5,8 +5,8 @@
 
 #include "absl/strings/match.h"
 #include "base/check.h"
-#include "bench/card/card.h"
 #include "tests/integration/tested_link.h"
+#include "tools/card/card.h"
 
 namespace hawser {
 namespace {

@@ -17,8 +17,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/synchronization/notification.h"
 #include "absl/time/clock.h"
-#include "bench/card/card.h"
 #include "tests/integration/relayed_pair.h"
+#include "tools/card/card.h"
 #include "transport/content_io.h"
 
 namespace hawser {

@@ -10,10 +10,10 @@
 
 #include "admin/admin.grpc.pb.h"
 #include "admin/admin_server.h"
-#include "bench/card/card.h"
 #include "tests/integration/tested_link.h"
 #include "tests/support/test_messages.h"
 #include "tests/support/wait_until.h"
+#include "tools/card/card.h"
 
 namespace hawser {
 namespace {

@@ -8,8 +8,8 @@
 #include <utility>
 #include <vector>
 
-#include "bench/card/card.h"
 #include "tests/integration/relayed_pair.h"
+#include "tools/card/card.h"
 #include "transport/content_io.h"
 
 namespace hawser {

@@ -26,7 +26,7 @@ Options OnlyTestedLink(Options options) {
 
 Options WithTestedLink(Options options) {
   if (!OnCard()) return options;
-  options.rdma_listen_address = "192.0.2.1:0";  // Exists only on the card (bench/card/card.h).
+  options.rdma_listen_address = "192.0.2.1:0";  // Exists only on the card (tools/card/card.h).
   options.allow_insecure_network = !options.tls();
   options.tuning.rdma_retry_ms_min = 20;
   options.tuning.rdma_retry_ms_max = 200;

@@ -15,7 +15,7 @@ import installed  # noqa: E402
 import releases  # noqa: E402
 from driver import network  # noqa: E402
 
-CARD = "--card=bench/card/libhawser_card.so"
+CARD = "--card=tools/card/libhawser_card.so"
 
 
 class Installation(unittest.TestCase):

@@ -70,11 +70,12 @@ THREAD_STARTERS = {
     "transport/link/grpc/connector.cc": "getaddrinfo can block for seconds",
     "bench/": "benchmarks run leaders and followers on threads",
     "tests/": "tests use the library on several threads",
+    "tools/card/": "the strict card transmits and completes sends late, as hardware does",
 }
 
 # Directories in which headers of a library may be included.
 LIBRARY_HEADERS = {
-    ("infiniband/", "rdma/"): ("transport/link/rdma/", "bench/card/", "tests/bench/card/",
+    ("infiniband/", "rdma/"): ("transport/link/rdma/", "tools/card/", "tests/tools/card/",
                                "bench/rdma_libraries/"),
     ("uv.h", "raft.h", "raft/"): ("adapters/libraft/libraft.h", "tests/adapters/"),
     ("grpcpp/", "grpc/"): ("admin/", "bench/", "tools/", "tests/"),

@@ -13,12 +13,12 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_split.h"
-#include "bench/card/card.h"
 #include "bench/card/commit/case.h"
 #include "bench/card/commit/measure.h"
 #include "bench/report/table.h"
 #include "bench/support/command_line.h"
 #include "bench/support/placement.h"
+#include "tools/card/card.h"
 
 ABSL_FLAG(std::string, cases, "",
           "Cases to measure instead of the usual ones, separated by blanks, such as "

@@ -7,8 +7,8 @@
 #include <cstdint>
 #include <vector>
 
-#include "bench/card/card.h"
 #include "bench/card/commit/case.h"
+#include "tools/card/card.h"
 
 namespace hawser::card {
 

@@ -9,7 +9,7 @@
 
 #include "absl/time/clock.h"
 #include "base/check.h"
-#include "bench/card/card.h"
+#include "tools/card/card.h"
 
 namespace hawser::card {
 

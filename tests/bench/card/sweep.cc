@@ -12,7 +12,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
-#include "bench/card/card.h"
+#include "tools/card/card.h"
 
 namespace hawser::card {
 namespace {

@@ -17,8 +17,8 @@
 #include <vector>
 
 #include "base/check.h"
-#include "bench/card/card.h"
 #include "tests/bench/card/sweep.h"
+#include "tools/card/card.h"
 
 namespace hawser::card {
 namespace {

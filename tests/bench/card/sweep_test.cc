@@ -13,8 +13,8 @@
 
 #include "absl/strings/str_join.h"
 #include "adapters/c/hawser.h"
-#include "bench/card/card.h"
 #include "gtest/gtest.h"
+#include "tools/card/card.h"
 
 namespace hawser::card {
 namespace {

@@ -11,7 +11,7 @@ from typing import ContextManager, Iterator
 
 
 class Fault(IntEnum):
-    """See bench/card/card.h. A card that is not strict takes each fault for a cut."""
+    """See tools/card/card.h. A card that is not strict takes each fault for a cut."""
     CUT = 1
     CUT_FROM_DIALER = 2
     CUT_TO_DIALER = 3

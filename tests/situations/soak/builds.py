@@ -37,8 +37,8 @@ def _is_old(commit: str) -> bool:
 
 
 def build_card(card: Path) -> None:
-    run("bazel", "build", "--config=opt", f"//bench/card:{card.name}")
-    built = Path(run("bazel", "info", "--config=opt", "bazel-bin").strip(), "bench/card")
+    run("bazel", "build", "--config=opt", f"//tools/card:{card.name}")
+    built = Path(run("bazel", "info", "--config=opt", "bazel-bin").strip(), "tools/card")
     card.unlink(missing_ok=True)
     shutil.copy(built / card.name, card)
 

@@ -33,7 +33,7 @@ endif()
 if(HAWSER_INSTALL AND HAWSER_RDMA)
   set(VERSION ${PROJECT_VERSION})
   set(card_program ${CMAKE_CURRENT_BINARY_DIR}/hawser-card)
-  configure_file(bench/card/hawser_card.sh ${card_program} @ONLY)
+  configure_file(tools/card/hawser_card.sh ${card_program} @ONLY)
   install(PROGRAMS ${card_program} TYPE BIN)
   hawser_install_man_page(hawser-card ${card_program} ${card_program})
   # hawser-card finds the library relative to its own path.

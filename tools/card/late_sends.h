@@ -1,5 +1,5 @@
-#ifndef HAWSER_BENCH_CARD_LATE_SENDS_H_
-#define HAWSER_BENCH_CARD_LATE_SENDS_H_
+#ifndef HAWSER_TOOLS_CARD_LATE_SENDS_H_
+#define HAWSER_TOOLS_CARD_LATE_SENDS_H_
 
 // The send queue of the strict card (card.h).
 
@@ -71,4 +71,4 @@ class LateSends {
 
 }  // namespace hawser::card
 
-#endif  // HAWSER_BENCH_CARD_LATE_SENDS_H_
+#endif  // HAWSER_TOOLS_CARD_LATE_SENDS_H_

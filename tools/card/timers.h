@@ -1,5 +1,5 @@
-#ifndef HAWSER_BENCH_CARD_TIMERS_H_
-#define HAWSER_BENCH_CARD_TIMERS_H_
+#ifndef HAWSER_TOOLS_CARD_TIMERS_H_
+#define HAWSER_TOOLS_CARD_TIMERS_H_
 
 // Holds the timers of the process (HoldTimers).
 
@@ -13,4 +13,4 @@ void ReleaseDueTimers(const timespec& now);
 
 }  // namespace hawser::card
 
-#endif  // HAWSER_BENCH_CARD_TIMERS_H_
+#endif  // HAWSER_TOOLS_CARD_TIMERS_H_

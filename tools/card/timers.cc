@@ -1,14 +1,14 @@
-#include "bench/card/timers.h"
+#include "tools/card/timers.h"
 
 #include <sys/timerfd.h>
 
 #include <atomic>
 #include <cstdint>
 
-#include "bench/card/card.h"
-#include "bench/card/counts.h"
-#include "bench/card/fabric.h"
-#include "bench/card/interpose.h"
+#include "tools/card/card.h"
+#include "tools/card/counts.h"
+#include "tools/card/fabric.h"
+#include "tools/card/interpose.h"
 
 namespace hawser::card {
 namespace {

@@ -1,4 +1,4 @@
-#include "bench/card/counts.h"
+#include "tools/card/counts.h"
 
 #include <poll.h>
 #include <sched.h>
@@ -12,9 +12,9 @@
 #include <cstdint>
 #include <ctime>
 
-#include "bench/card/card.h"
-#include "bench/card/interpose.h"
-#include "bench/card/timers.h"
+#include "tools/card/card.h"
+#include "tools/card/interpose.h"
+#include "tools/card/timers.h"
 
 namespace hawser::card {
 namespace {

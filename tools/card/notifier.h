@@ -1,12 +1,12 @@
-#ifndef HAWSER_BENCH_CARD_NOTIFIER_H_
-#define HAWSER_BENCH_CARD_NOTIFIER_H_
+#ifndef HAWSER_TOOLS_CARD_NOTIFIER_H_
+#define HAWSER_TOOLS_CARD_NOTIFIER_H_
 
 // The notifications of a completion queue.
 
 #include <atomic>
 #include <cstdint>
 
-#include "bench/card/shared_memory.h"
+#include "tools/card/shared_memory.h"
 
 namespace hawser::card {
 
@@ -51,4 +51,4 @@ class Notifier {
 
 }  // namespace hawser::card
 
-#endif  // HAWSER_BENCH_CARD_NOTIFIER_H_
+#endif  // HAWSER_TOOLS_CARD_NOTIFIER_H_

@@ -1,4 +1,4 @@
-#include "bench/card/rules.h"
+#include "tools/card/rules.h"
 
 #include <algorithm>
 #include <atomic>
@@ -9,7 +9,7 @@
 #include <mutex>
 #include <random>
 
-#include "bench/card/card.h"
+#include "tools/card/card.h"
 
 namespace hawser::card {
 namespace {

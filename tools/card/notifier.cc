@@ -1,11 +1,11 @@
-#include "bench/card/notifier.h"
+#include "tools/card/notifier.h"
 
 #include <sys/eventfd.h>
 
 #include <utility>
 
-#include "bench/card/card.h"
-#include "bench/card/interpose.h"
+#include "tools/card/card.h"
+#include "tools/card/interpose.h"
 
 namespace hawser::card {
 

@@ -1,5 +1,5 @@
-#ifndef HAWSER_BENCH_CARD_COUNTS_H_
-#define HAWSER_BENCH_CARD_COUNTS_H_
+#ifndef HAWSER_TOOLS_CARD_COUNTS_H_
+#define HAWSER_TOOLS_CARD_COUNTS_H_
 
 // Adds to the counts that ReadCounts returns.
 
@@ -21,4 +21,4 @@ void Count(Counter counter);
 
 }  // namespace hawser::card
 
-#endif  // HAWSER_BENCH_CARD_COUNTS_H_
+#endif  // HAWSER_TOOLS_CARD_COUNTS_H_

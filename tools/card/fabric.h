@@ -1,5 +1,5 @@
-#ifndef HAWSER_BENCH_CARD_FABRIC_H_
-#define HAWSER_BENCH_CARD_FABRIC_H_
+#ifndef HAWSER_TOOLS_CARD_FABRIC_H_
+#define HAWSER_TOOLS_CARD_FABRIC_H_
 
 // The directory through which the processes of a card find each other.
 
@@ -7,8 +7,8 @@
 #include <cstdint>
 #include <string>
 
-#include "bench/card/card.h"
-#include "bench/card/shared_memory.h"
+#include "tools/card/card.h"
+#include "tools/card/shared_memory.h"
 
 namespace hawser::card {
 
@@ -49,4 +49,4 @@ inline constexpr char kDeviceName[] = "card0";
 
 }  // namespace hawser::card
 
-#endif  // HAWSER_BENCH_CARD_FABRIC_H_
+#endif  // HAWSER_TOOLS_CARD_FABRIC_H_

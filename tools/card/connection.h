@@ -1,5 +1,5 @@
-#ifndef HAWSER_BENCH_CARD_CONNECTION_H_
-#define HAWSER_BENCH_CARD_CONNECTION_H_
+#ifndef HAWSER_TOOLS_CARD_CONNECTION_H_
+#define HAWSER_TOOLS_CARD_CONNECTION_H_
 
 // The Unix sockets over which the connection managers of two processes talk.
 
@@ -10,8 +10,8 @@
 #include <cstdint>
 #include <string>
 
-#include "bench/card/queues.h"
-#include "bench/card/shared_memory.h"
+#include "tools/card/queues.h"
+#include "tools/card/shared_memory.h"
 
 namespace hawser::card {
 
@@ -45,4 +45,4 @@ bool ReceiveNote(int socket, Note* note, PairDescriptors* descriptors);
 
 }  // namespace hawser::card
 
-#endif  // HAWSER_BENCH_CARD_CONNECTION_H_
+#endif  // HAWSER_TOOLS_CARD_CONNECTION_H_

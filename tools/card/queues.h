@@ -1,5 +1,5 @@
-#ifndef HAWSER_BENCH_CARD_QUEUES_H_
-#define HAWSER_BENCH_CARD_QUEUES_H_
+#ifndef HAWSER_TOOLS_CARD_QUEUES_H_
+#define HAWSER_TOOLS_CARD_QUEUES_H_
 
 // The completion channels, completion queues and queue pairs of the card. Each class extends the
 // struct of libibverbs that the program sees. All are thread-safe, like those of a real driver.
@@ -15,11 +15,11 @@
 #include <optional>
 #include <vector>
 
-#include "bench/card/card.h"
-#include "bench/card/inbox.h"
-#include "bench/card/late_sends.h"
-#include "bench/card/notifier.h"
-#include "bench/card/shared_memory.h"
+#include "tools/card/card.h"
+#include "tools/card/inbox.h"
+#include "tools/card/late_sends.h"
+#include "tools/card/notifier.h"
+#include "tools/card/shared_memory.h"
 
 namespace hawser::card {
 
@@ -166,4 +166,4 @@ class QueuePair : public ibv_qp {
 
 }  // namespace hawser::card
 
-#endif  // HAWSER_BENCH_CARD_QUEUES_H_
+#endif  // HAWSER_TOOLS_CARD_QUEUES_H_

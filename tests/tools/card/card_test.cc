@@ -1,6 +1,6 @@
 // Checks that the card in shared memory behaves like verbs where Hawser's waiting depends on it.
 
-#include "bench/card/card.h"
+#include "tools/card/card.h"
 
 #include <arpa/inet.h>
 #include <fcntl.h>

@@ -12,9 +12,9 @@
 #include <new>
 #include <utility>
 
-#include "bench/card/card.h"
-#include "bench/card/fabric.h"
-#include "bench/card/interpose.h"
+#include "tools/card/card.h"
+#include "tools/card/fabric.h"
+#include "tools/card/interpose.h"
 
 namespace hawser::card {
 namespace {

@@ -1,4 +1,4 @@
-#include "bench/card/connection.h"
+#include "tools/card/connection.h"
 
 #include <netdb.h>
 #include <netinet/in.h>
@@ -8,7 +8,7 @@
 #include <cerrno>
 #include <cstring>
 
-#include "bench/card/fabric.h"
+#include "tools/card/fabric.h"
 
 namespace hawser::card {
 namespace {

@@ -1,5 +1,5 @@
-#ifndef HAWSER_BENCH_CARD_INTERPOSE_H_
-#define HAWSER_BENCH_CARD_INTERPOSE_H_
+#ifndef HAWSER_TOOLS_CARD_INTERPOSE_H_
+#define HAWSER_TOOLS_CARD_INTERPOSE_H_
 
 // Helps the functions that take the place of those of the C library.
 
@@ -26,4 +26,4 @@ decltype(kOwn) Next(const char* name) {
 
 #define HAWSER_NEXT(name) ::hawser::card::Next<&::name>(#name)
 
-#endif  // HAWSER_BENCH_CARD_INTERPOSE_H_
+#endif  // HAWSER_TOOLS_CARD_INTERPOSE_H_

@@ -4,11 +4,11 @@
 #include <cstring>
 #include <utility>
 
-#include "bench/card/card.h"
-#include "bench/card/counts.h"
-#include "bench/card/fabric.h"
-#include "bench/card/queues.h"
-#include "bench/card/rules.h"
+#include "tools/card/card.h"
+#include "tools/card/counts.h"
+#include "tools/card/fabric.h"
+#include "tools/card/queues.h"
+#include "tools/card/rules.h"
 
 namespace hawser::card {
 namespace {

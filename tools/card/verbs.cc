@@ -9,9 +9,9 @@
 #include <memory>
 #include <utility>
 
-#include "bench/card/fabric.h"
-#include "bench/card/queues.h"
-#include "bench/card/rules.h"
+#include "tools/card/fabric.h"
+#include "tools/card/queues.h"
+#include "tools/card/rules.h"
 
 // The header hides this function behind a macro.
 #undef ibv_reg_mr

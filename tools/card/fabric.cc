@@ -1,4 +1,4 @@
-#include "bench/card/fabric.h"
+#include "tools/card/fabric.h"
 
 #include <dlfcn.h>
 #include <fcntl.h>
@@ -13,7 +13,7 @@
 #include <system_error>
 #include <utility>
 
-#include "bench/card/card.h"
+#include "tools/card/card.h"
 
 namespace hawser::card {
 namespace {

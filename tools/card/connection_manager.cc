@@ -14,9 +14,9 @@
 #include <memory>
 #include <utility>
 
-#include "bench/card/connection.h"
-#include "bench/card/fabric.h"
-#include "bench/card/queues.h"
+#include "tools/card/connection.h"
+#include "tools/card/fabric.h"
+#include "tools/card/queues.h"
 
 namespace hawser::card {
 namespace {

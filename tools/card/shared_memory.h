@@ -1,5 +1,5 @@
-#ifndef HAWSER_BENCH_CARD_SHARED_MEMORY_H_
-#define HAWSER_BENCH_CARD_SHARED_MEMORY_H_
+#ifndef HAWSER_TOOLS_CARD_SHARED_MEMORY_H_
+#define HAWSER_TOOLS_CARD_SHARED_MEMORY_H_
 
 // Owners of file descriptors, and of memory that processes share.
 
@@ -84,4 +84,4 @@ class SharedMemory {
 
 }  // namespace hawser::card
 
-#endif  // HAWSER_BENCH_CARD_SHARED_MEMORY_H_
+#endif  // HAWSER_TOOLS_CARD_SHARED_MEMORY_H_

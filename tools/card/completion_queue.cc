@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "bench/card/counts.h"
-#include "bench/card/queues.h"
+#include "tools/card/counts.h"
+#include "tools/card/queues.h"
 
 namespace hawser::card {
 

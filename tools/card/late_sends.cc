@@ -1,4 +1,4 @@
-#include "bench/card/late_sends.h"
+#include "tools/card/late_sends.h"
 
 #include <pthread.h>
 
@@ -10,9 +10,9 @@
 #include <system_error>
 #include <utility>
 
-#include "bench/card/card.h"
-#include "bench/card/queues.h"
-#include "bench/card/rules.h"
+#include "tools/card/card.h"
+#include "tools/card/queues.h"
+#include "tools/card/rules.h"
 
 namespace hawser::card {
 namespace {

@@ -1,5 +1,5 @@
-#ifndef HAWSER_BENCH_CARD_INBOX_H_
-#define HAWSER_BENCH_CARD_INBOX_H_
+#ifndef HAWSER_TOOLS_CARD_INBOX_H_
+#define HAWSER_TOOLS_CARD_INBOX_H_
 
 // The frames that travel to a queue pair.
 
@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <utility>
 
-#include "bench/card/shared_memory.h"
+#include "tools/card/shared_memory.h"
 
 namespace hawser::card {
 
@@ -79,4 +79,4 @@ class Inbox {
 
 }  // namespace hawser::card
 
-#endif  // HAWSER_BENCH_CARD_INBOX_H_
+#endif  // HAWSER_TOOLS_CARD_INBOX_H_

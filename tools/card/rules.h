@@ -1,5 +1,5 @@
-#ifndef HAWSER_BENCH_CARD_RULES_H_
-#define HAWSER_BENCH_CARD_RULES_H_
+#ifndef HAWSER_TOOLS_CARD_RULES_H_
+#define HAWSER_TOOLS_CARD_RULES_H_
 
 // The checks of the strict card (card.h). All functions are thread-safe.
 
@@ -28,4 +28,4 @@ void CheckKey(const ibv_pd* domain, const ibv_sge& segment, bool writes);
 
 }  // namespace hawser::card
 
-#endif  // HAWSER_BENCH_CARD_RULES_H_
+#endif  // HAWSER_TOOLS_CARD_RULES_H_
