@@ -2,10 +2,24 @@
 
 import os
 import subprocess
+import sys
 import unittest
 from pathlib import Path
 
 import installed
+
+# Closes its descriptors as a daemon does, and then looks for the card and listens on it.
+DAEMON = """
+import ctypes, os, socket, sys
+os.closerange(3, 1024)
+print(os.listdir("/sys/class/infiniband"))
+rdma = ctypes.CDLL("librdmacm.so.1")
+rdma.rdma_create_event_channel.restype = ctypes.c_void_p
+channel, listener = ctypes.c_void_p(rdma.rdma_create_event_channel()), ctypes.c_void_p()
+address = socket.AF_INET.to_bytes(2, sys.byteorder) + bytes([0, 7, 192, 0, 2, 1]) + bytes(8)
+sys.exit(rdma.rdma_create_id(channel, ctypes.byref(listener), None, 0x106) or
+         rdma.rdma_bind_addr(listener, address) or rdma.rdma_listen(listener, 1))
+"""
 
 
 class HawserCardTest(unittest.TestCase):
@@ -46,6 +60,27 @@ class HawserCardTest(unittest.TestCase):
         Path(self.scratch, "open").chmod(0o1777)
         for command in (("run", "open", "true"), ("cut", "open")):
             self.assertIn("use a directory of your own", self.card(*command, code=1))
+
+    def test_program_that_closes_its_descriptors_keeps_the_card(self) -> None:
+        directory = "longer than the address of a socket " * 4
+        self.assertEqual("['card0']\n", self.card("run", directory, sys.executable, "-c", DAEMON))
+        self.assertTrue(Path(self.scratch, directory, "192.0.2.1:7").is_socket())
+
+    def test_child_that_outlives_the_directory_runs_with_a_warning(self) -> None:
+        self.assertRegex(self.card("run", "gone", "sh", "-c", "rm -r gone; /bin/echo runs"),
+                         r"/gone in HAWSER_CARD: No such .* without the emulated RDMA card\nruns")
+
+    def test_full_disk_is_explained(self) -> None:
+        script = ("mkdir full && mount -t tmpfs -o size=1,mode=700 none full && echo > full/file"
+                  " && ./link run full true")
+        done = subprocess.run(["unshare", "-m", *["-r"] * (os.getuid() != 0), "sh", "-c", script],
+                              cwd=self.scratch, check=False, text=True, stderr=subprocess.PIPE)
+        self.assertIn("/full in HAWSER_CARD: No space left on device", done.stderr)
+        self.assertEqual(1, done.returncode)
+
+    def test_doctor_finds_the_card_that_the_transport_finds(self) -> None:
+        self.assertIn("ok    card0 port 1: 192.0.2.1 (emulated)",
+                      self.card("run", "doctor", f"{self.prefix}/bin/hawserctl", "doctor"))
 
     def test_mistakes_are_explained(self) -> None:
         self.assertIn("no program has used the card in .", self.card("cut", ".", code=1))

@@ -1,5 +1,6 @@
 #include "tools/card/connection.h"
 
+#include <fcntl.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <sys/un.h>
@@ -21,12 +22,26 @@ in_port_t& PortIn(sockaddr_storage* address) {
   return reinterpret_cast<sockaddr_in*>(address)->sin_port;
 }
 
+// Returns the name of the socket for `address` in the directory of the fabric.
+std::string SocketName(const sockaddr_storage& address) {
+  char host[NI_MAXHOST] = "";
+  char port[NI_MAXSERV] = "";
+  getnameinfo(reinterpret_cast<const sockaddr*>(&address), sizeof(address), host, sizeof(host),
+              port, sizeof(port), NI_NUMERICHOST | NI_NUMERICSERV);
+  return std::string(host) + ":" + port;
+}
+
 // Returns a new socket after `call`, which is bind or connect, has succeeded for `address`.
 template <typename Call>
 Descriptor OpenSocket(const sockaddr_storage& address, Call call) {
+  // The path of the directory can be too long for the address of a socket.
+  const Descriptor directory(open(Fabric::Get()->directory().c_str(), O_PATH | O_CLOEXEC));
+  if (!directory.valid()) return Descriptor();
+  const std::string path =
+      "/proc/self/fd/" + std::to_string(directory.get()) + "/" + SocketName(address);
   Descriptor result(socket(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   sockaddr_un name = {AF_UNIX, {}};
-  SocketPath(address).copy(name.sun_path, sizeof(name.sun_path) - 1);
+  path.copy(name.sun_path, sizeof(name.sun_path) - 1);
   if (!result.valid() || call(result.get(), reinterpret_cast<sockaddr*>(&name), sizeof(name)) < 0) {
     return Descriptor();
   }
@@ -64,11 +79,7 @@ struct Envelope {
 }  // namespace
 
 std::string SocketPath(const sockaddr_storage& address) {
-  char host[NI_MAXHOST] = "";
-  char port[NI_MAXSERV] = "";
-  getnameinfo(reinterpret_cast<const sockaddr*>(&address), sizeof(address), host, sizeof(host),
-              port, sizeof(port), NI_NUMERICHOST | NI_NUMERICSERV);
-  return Fabric::Get()->PathOf(std::string(host) + ":" + port);
+  return Fabric::Get()->PathOf(SocketName(address));
 }
 
 Descriptor ListenAt(sockaddr_storage* address, int backlog) {

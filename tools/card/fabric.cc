@@ -6,8 +6,10 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <climits>
 #include <cstdio>
 #include <cstdlib>
+#include <cstring>
 #include <filesystem>
 #include <memory>
 #include <system_error>
@@ -43,8 +45,13 @@ bool MakeDirectory(const std::string& path) {
 [[gnu::constructor]] void JoinFabricOfEnvironment() {
   const char* const directory = std::getenv(kVariable);
   if (directory == nullptr || Fabric::Join(directory)) return;
-  std::perror("cannot use the directory in HAWSER_CARD");
-  _exit(1);
+  // A child can outlive the directory, or belong to another user, and most children need no card.
+  const bool runs_on = errno == ENOENT || errno == EACCES;
+  std::fprintf(stderr, "hawser-card: cannot use the directory %s in HAWSER_CARD: %s; %s\n",
+               directory, std::strerror(errno),
+               runs_on ? "this process runs without the emulated RDMA card"
+                       : "use another directory, or make room in this one");
+  if (!runs_on) _exit(1);
 }
 
 }  // namespace
@@ -53,19 +60,19 @@ Fabric* Fabric::Get() { return joined.load(std::memory_order_acquire); }
 
 bool Fabric::Join(const char* directory) {
   auto fabric = std::make_unique<Fabric>();
-  fabric->directory_ = Descriptor(open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC));
-  if (!fabric->directory_.valid()) return false;
+  char absolute[PATH_MAX];
+  if (realpath(directory, absolute) == nullptr) return false;
+  fabric->directory_ = absolute;
   const std::string devices = fabric->DevicesPath();
   if (!MakeDirectory(devices) || !MakeDirectory(devices + "/" + kDeviceName)) return false;
   Descriptor file(open(fabric->PathOf("switches").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
-  if (!file.valid() || ftruncate(file.get(), sizeof(Switches)) != 0) return false;
+  if (!file.valid()) return false;
+  // On a full disk, the first access to a hole in the file would cause SIGBUS.
+  errno = posix_fallocate(file.get(), 0, sizeof(Switches));
+  if (errno != 0) return false;
   if (!fabric->switches_.Map(std::move(file))) return false;
   joined.store(fabric.release(), std::memory_order_release);
   return true;
-}
-
-std::string Fabric::PathOf(const std::string& name) const {
-  return "/proc/self/fd/" + std::to_string(directory_.get()) + "/" + name;
 }
 
 bool PlugIn() {

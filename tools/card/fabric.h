@@ -20,8 +20,9 @@ struct Switches {
   std::atomic<uint32_t> timers_held;
 };
 
-// A Fabric is an open directory with the switches, a list of devices, and a Unix socket for each
-// listener. A process has at most one, which is never destroyed. Thread-safe.
+// A Fabric is a directory with the switches, a list of devices, and a Unix socket for each
+// listener. It needs no open descriptor, because daemons close all of them when they start. A
+// process has at most one, which is never destroyed. Thread-safe.
 class Fabric {
  public:
   // Returns the fabric of this process, or nullptr if the process has no card.
@@ -33,14 +34,15 @@ class Fabric {
 
   Switches& switches() const { return *switches_.At<Switches>(); }
 
-  // Returns a path of a file in the directory that is short enough for the address of a socket.
-  std::string PathOf(const std::string& name) const;
+  // Returns the absolute path of the directory, or of a file in it.
+  const std::string& directory() const { return directory_; }
+  std::string PathOf(const std::string& name) const { return directory_ + "/" + name; }
 
   // Returns the directory that takes the place of /sys/class/infiniband.
   std::string DevicesPath() const { return PathOf("devices"); }
 
  private:
-  Descriptor directory_;
+  std::string directory_;
   SharedMemory switches_;
 };
 
