@@ -7,6 +7,7 @@
 
 #include "absl/flags/flag.h"
 #include "absl/flags/usage.h"
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -139,13 +140,16 @@ int Serve(const std::map<raft_id, KvServerOptions::Member>& members) {
   return status.ok() ? 0 : Fail(status.message());
 }
 
+// Prints a line for each server. Fails if no server responds.
 int ShowStatus(const std::vector<std::string>& addresses) {
+  bool responded = false;
   for (const std::string& address : addresses) {
     const absl::StatusOr<std::string> response = AskServer(address, "status", absl::Seconds(2));
     const std::string text = response.ok() ? *response : std::string(response.status().message());
     if (Print(text) != 0) return 1;
+    responded = responded || response.ok();
   }
-  return 0;
+  return responded ? 0 : Fail("no server responds");
 }
 
 int Main(const std::vector<std::string>& words) {
@@ -161,7 +165,8 @@ int Main(const std::vector<std::string>& words) {
   const absl::StatusOr<std::string> response = AskLeader(
       addresses, absl::StrJoin(words, " "), absl::Seconds(absl::GetFlag(FLAGS_patience_seconds)));
   if (!response.ok()) return Fail(response.status().message());
-  return Print(*response);
+  // "failed:" begins the response to a request that the server does not understand.
+  return absl::StartsWith(*response, "failed:") ? Fail(*response) : Print(*response);
 }
 
 }  // namespace

@@ -92,6 +92,19 @@ class KvFailoverTest(unittest.TestCase):
         self.assertEqual(done.returncode, 1)
         self.assertIn(b"No space left", done.stderr)
 
+    def test_client_fails_if_its_command_fails(self):
+        cluster, _, _ = self.start()
+        for words in (["put", "color"], ["gett", "first"], ["transfer", "x"]):
+            code, output = cluster.client(*words)
+            self.assertEqual(code, 1, words)
+            self.assertIn("kv: failed: put KEY VALUE", output)
+        self.assertEqual(cluster.client("get", "color"), (0, "none"))
+        cluster.end(1, signal.SIGKILL)
+        self.assertEqual(cluster.client("status")[0], 0)
+        cluster.end(2, signal.SIGKILL)
+        cluster.end(3, signal.SIGKILL)
+        self.assertEqual(cluster.client("status")[0], 1)
+
     def test_repeated_put_is_applied_once(self):
         cluster, leader, followers = self.start("--fast_election=direct")
         once = f"once {'a' * 32} {term_of(cluster, leader)} 0 key old"
