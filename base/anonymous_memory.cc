@@ -13,6 +13,8 @@ namespace {
 
 // The kernel backs shared memory and huge pages with files of its own, which have these names.
 bool IsAnonymousMapping(absl::string_view inode, absl::string_view name) {
+  // System V memory has its id as the inode, and the first id is 0.
+  if (absl::StartsWith(name, "/SYSV")) return false;
   return inode == "0" || name == "/dev/zero" || name == "/dev/zero (deleted)" ||
          name == "/anon_hugepage (deleted)" || absl::StartsWith(name, "[anon");
 }

@@ -29,6 +29,11 @@ TEST(AnonymousMemoryTest, RangeWithOneByteOfAFileIsNotAnonymous) {
   EXPECT_FALSE(IsAnonymousMemory(kMaps, 0x7fff, 0x100));
 }
 
+TEST(AnonymousMemoryTest, FirstSystemVSegmentIsNotAnonymous) {
+  EXPECT_FALSE(
+      IsAnonymousMemory("1000-2000 rw-s 00000000 00:01 0    /SYSV00000000 (deleted)\n", 0x1000, 1));
+}
+
 TEST(AnonymousMemoryTest, UnlistedMemoryIsNotAnonymous) {
   EXPECT_FALSE(IsAnonymousMemory(kMaps, 0x8000, 0x3000));
   EXPECT_FALSE(IsAnonymousMemory(kMaps, 0xa000, 0x1001));
