@@ -41,6 +41,7 @@
 #include "bench/support/network.h"
 #include "bench/support/tls_files.h"
 #include "tools/flags/help.h"
+#include "transport/link/rdma/rdma_probe.h"
 
 ABSL_FLAG(bool, overview, false,
           "compare Hawser, plain TCP and etcd's formats in five fixed workloads, and say which is "
@@ -336,6 +337,19 @@ absl::StatusOr<std::unique_ptr<NetPair>> MakeLine(const std::string& rate, Repli
   return absl::UnavailableError("the followers do not start");
 }
 
+// Describes this machine, on which the leader has the IP address `host`.
+Machine MachineWith(const std::string& host) {
+  Machine machine;
+  machine.cores = AllowedCores();
+  machine.has_emulated_card = HasEmulatedCard();
+  const RdmaProbe probe = ProbeRdma(host);
+  if (probe.ok() && probe->empty()) return machine;
+  const absl::Status& status = probe.ok() ? probe->front().status : probe.status();
+  machine.has_rdma_port = status.ok();
+  if (!absl::IsNotFound(status)) machine.rdma_obstacle = std::string(status.message());
+  return machine;
+}
+
 int Replicate(const std::vector<std::string>& command) {
   if (!IsOptimizedBuild() && !absl::GetFlag(FLAGS_allow_debug_build)) {
     return PrintError(
@@ -355,7 +369,7 @@ int Replicate(const std::vector<std::string>& command) {
   const absl::StatusOr<std::string> device = DeviceOf(flags.hosts[0]);
   if (!device.ok()) return PrintError(absl::StrCat("--hosts: ", device.status().message()));
   const absl::StatusOr<std::vector<ReplicateOptions>> parts =
-      PlanRun(command, flags, {AllowedCores(), HasRdmaPort(*device), HasEmulatedCard()});
+      PlanRun(command, flags, MachineWith(flags.hosts[0]));
   if (!parts.ok()) return PrintError(parts.status().message());
   JsonFile json;
   if (absl::Status s = json.Open(absl::GetFlag(FLAGS_json)); !s.ok()) {

@@ -85,10 +85,13 @@ absl::Status CheckAbilities(const Contestant& contestant, const ReplicateFlags& 
         "contestant ", contestant.name, ": the emulated card cannot use --line or other hosts"));
   }
   if (contestant.needs_rdma && !machine.has_emulated_card && !machine.has_rdma_port) {
+    const std::string why = machine.rdma_obstacle.empty()
+                                ? " is not the address of an RDMA port; hawserctl doctor lists the "
+                                  "addresses for --hosts"
+                                : absl::StrCat(" has no working RDMA: ", machine.rdma_obstacle);
     return absl::InvalidArgumentError(
-        absl::StrCat("contestant ", contestant.name, ": ", flags.hosts[0],
-                     " is not the address of an RDMA port; use --hosts with the addresses of "
-                     "RDMA ports, or emulate one: hawser-card run DIRECTORY hawser-bench ..."));
+        absl::StrCat("contestant ", contestant.name, ": ", flags.hosts[0], why,
+                     "\nTo emulate a card: hawser-card run DIRECTORY hawser-bench ..."));
   }
   return absl::OkStatus();
 }

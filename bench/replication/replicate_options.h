@@ -49,9 +49,11 @@ struct ReplicateFlags {
 struct Machine {
   // The cores that the run may use.
   std::vector<int> cores;
-  // True if the first host's address belongs to an RDMA port.
+  // True if the transport can accept RDMA connections at the first host's address.
   bool has_rdma_port = false;
   bool has_emulated_card = false;
+  // Why the transport cannot do that. Empty if the address just belongs to no RDMA device.
+  std::string rdma_obstacle = {};
 };
 
 // The checked options of a run.

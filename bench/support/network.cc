@@ -74,8 +74,17 @@ std::vector<fs::path> RdmaPorts(const std::string& device) {
     }
   }
   if (!ports.empty()) return ports;
-  // The ports of InfiniBand have no such list. Their network devices count ports from 0.
+  // The ports of InfiniBand have no such list. A bond has the ports of the devices below it.
   const fs::path net = fs::path("/sys/class/net") / device;
+  for (const fs::path& entry : EntriesOf(net)) {
+    const std::string file = entry.filename();
+    absl::string_view lower = file;
+    if (!absl::ConsumePrefix(&lower, "lower_")) continue;
+    const std::vector<fs::path> below = RdmaPorts(std::string(lower));
+    ports.insert(ports.end(), below.begin(), below.end());
+  }
+  if (!ports.empty()) return ports;
+  // Network devices count ports from 0.
   int port = 0;
   if (!absl::SimpleAtoi(FirstWord(net / "dev_port"), &port)) return ports;
   for (const fs::path& rdma : EntriesOf(net / "device/infiniband")) {
@@ -186,8 +195,6 @@ absl::StatusOr<std::string> DeviceOf(const std::string& host) {
   if (!device.empty()) return device;
   return absl::NotFoundError(absl::StrCat("no network device of this machine has address ", host));
 }
-
-bool HasRdmaPort(const std::string& device) { return !RdmaPorts(device).empty(); }
 
 bool HasEmulatedCard() { return DeviceOf(kEmulatedCardHost).value_or("") == "card0"; }
 

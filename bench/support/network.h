@@ -35,9 +35,6 @@ absl::Status UsePrivateLoopback();
 // Returns the name of the network device that has the IP address `host`.
 absl::StatusOr<std::string> DeviceOf(const std::string& host);
 
-// Returns true if `device` is also an RDMA port.
-bool HasRdmaPort(const std::string& device);
-
 // The IP address of the emulated RDMA card (tools/card/card.h).
 inline constexpr char kEmulatedCardHost[] = "192.0.2.1";
 

@@ -109,6 +109,15 @@ TEST(ReplicateOptionsTest, RdmaContestantNeedsAnRdmaPort) {
   EXPECT_EQ(options->workloads.size(), 3 * ContestantsWithoutRecords());
 }
 
+TEST(ReplicateOptionsTest, RdmaContestantIsRefusedWithTheReasonOfTheTransport) {
+  ReplicateFlags flags;
+  flags.contestants = {"hawser_rdma"};
+  Machine machine = kMachine;
+  machine.rdma_obstacle = "cause; remedy";
+  EXPECT_THAT(std::string(ParseReplicateOptions(flags, machine).status().message()),
+              HasSubstr("127.0.0.1 has no working RDMA: cause; remedy"));
+}
+
 TEST(ReplicateOptionsTest, EntrySizesCanBeRandom) {
   ReplicateFlags flags;
   flags.entry_bytes = {"64-4096"};

@@ -60,10 +60,10 @@ constexpr Command kCommands[] = {
      "bad.\n"
      "\n"
      "Without a node, reports which links this machine can use, and how to enable RDMA.\n"
-     "Checks devices, ports, addresses, kernel modules, permissions, libraries and the limit of\n"
-     "locked memory, and measures round trips over gRPC and RDMA between two nodes in this\n"
-     "process. Does not need an admin server. Exits with 0 if RDMA can be used, and with 1\n"
-     "otherwise.\n",
+     "Tries each IP address as a node does, and explains failures from devices, ports, kernel\n"
+     "modules, permissions, libraries and the limit of locked memory. Measures round trips over\n"
+     "gRPC and RDMA between two nodes in this process. Does not need an admin server. Exits with\n"
+     "0 if RDMA can be used, and with 1 otherwise.\n",
      &RunDoctor},
     {"completion", "", "prints a script that completes commands and flags in bash",
      "Add this line to ~/.bashrc: source <(hawserctl completion)\n", &RunCompletion},

@@ -118,12 +118,13 @@ class QuietLog {
 class Pair {
  public:
   // Starts the nodes. Returns an error message, or an empty string if they have started.
-  std::string Open(const std::string& host) {
+  std::string Open(const std::string& rdma_host) {
     for (Side* side : {&sender_side_, &responder_side_}) {
       Options options;
       options.node_id = side->id;
       options.cluster_id = "hawserctl-doctor";
-      options.listen_address = absl::StrCat(host, ":0");
+      options.listen_address = "127.0.0.1:0";
+      if (!rdma_host.empty()) options.rdma_listen_address = absl::StrCat(rdma_host, ":0");
       options.allow_insecure_network = true;
       // The default timeouts are too short for a busy machine.
       options.peer_silent_ms = 10000;
@@ -203,7 +204,7 @@ SelfTest RunSelfTest(const std::string& rdma_address) {
   SelfTest test;
   test.round_trips = kRoundTrips;
   Pair pair;
-  test.grpc.failure = pair.Open(rdma_address.empty() ? "127.0.0.1" : rdma_address);
+  test.grpc.failure = pair.Open(rdma_address);
   if (!test.grpc.failure.empty()) {
     if (!rdma_address.empty()) test.rdma.failure = test.grpc.failure;
     return test;
@@ -215,7 +216,7 @@ SelfTest RunSelfTest(const std::string& rdma_address) {
 
 absl::StatusOr<std::string> Doctor(bool json, bool* rdma) {
   const HostFacts facts = GatherFacts();
-  Report report = Diagnose(facts);
+  Report report = Diagnose(facts, ProbeRdma("0.0.0.0"));
   const auto v4 = std::find_if(report.addresses.begin(), report.addresses.end(),
                                [](const std::string& text) { return text.find(':') == text.npos; });
   std::string address;

@@ -11,7 +11,7 @@
 namespace hawser::ctl {
 
 // Measures round trips between two transports in this process over gRPC. If `rdma_address` is not
-// empty, both transports listen on this address, and round trips over RDMA are measured too.
+// empty, round trips over RDMA at this address are measured too.
 SelfTest RunSelfTest(const std::string& rdma_address);
 
 // Returns the output of the command. Sets `*rdma` to true if RDMA can be used.

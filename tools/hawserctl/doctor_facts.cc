@@ -94,6 +94,18 @@ std::vector<std::string> GatherNetworks(const fs::path& device, const RdmaPort& 
   return networks;
 }
 
+// Adds the bonds and VLANs above `networks`, which have the IP addresses if there are any.
+void AddUpperNetworks(const fs::path& root, std::vector<std::string>* networks) {
+  for (size_t i = 0; i < networks->size(); ++i) {
+    for (absl::string_view name : Names(root / "sys/class/net" / (*networks)[i])) {
+      if (absl::ConsumePrefix(&name, "upper_") &&
+          std::count(networks->begin(), networks->end(), name) == 0) {
+        networks->emplace_back(name);
+      }
+    }
+  }
+}
+
 std::vector<RdmaDevice> GatherDevices(const fs::path& root) {
   const fs::path all = root / "sys/class/infiniband";
   const fs::path verbs = root / "sys/class/infiniband_verbs";
@@ -123,6 +135,8 @@ std::vector<RdmaDevice> GatherDevices(const fs::path& root) {
       port.rate = ReadLine(path / "rate");
       port.gids = GatherGids(path);
       port.networks = GatherNetworks(all / name, port);
+      // The GIDs of RoCE name such interfaces themselves.
+      if (port.link_layer == "InfiniBand") AddUpperNetworks(root, &port.networks);
       device.ports.push_back(port);
     }
     devices.push_back(device);

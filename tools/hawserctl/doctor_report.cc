@@ -3,12 +3,15 @@
 #include <google/protobuf/struct.pb.h>
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
 #include "base/json_text.h"
 #include "tools/hawserctl/old_names.h"
 
@@ -22,29 +25,54 @@ constexpr uint64_t kLinkBytesMin = kLinkBytes / 4;
 constexpr char kRaiseLimit[] = "ulimit -l unlimited    # in a systemd unit: LimitMEMLOCK=infinity";
 constexpr char kShowDevices[] =
     "docker run --device=/dev/infiniband ...    # in a systemd unit: PrivateDevices=no";
+constexpr char kInstallDrivers[] =
+    "apt-get install ibverbs-providers    # libibverbs may lack the driver of the card";
 constexpr double kMiB = 1024 * 1024;
+
+Finding Problem(std::string text, std::string command) {
+  return {Finding::Kind::kBad, std::move(text), std::move(command)};
+}
+
+// Splits an error of the transport into its cause and its remedy.
+Finding ProblemOf(const absl::Status& error) {
+  const std::pair<std::string, std::string> parts =
+      absl::StrSplit(error.message(), absl::MaxSplits("; ", 1));
+  return Problem(parts.first, parts.second);
+}
+
+const Finding* FirstBad(const Report& report) {
+  for (const Finding& finding : report.findings) {
+    if (finding.kind == Finding::Kind::kBad) return &finding;
+  }
+  return nullptr;
+}
 
 class Examination {
  public:
-  explicit Examination(const HostFacts& facts) : facts_(facts) {}
+  Examination(const HostFacts& facts, const RdmaProbe& probe) : facts_(facts), probe_(probe) {
+    if (!probe.ok()) return;
+    for (const ProbedAddress& address : *probe) {
+      if (address.status.ok()) bound_.push_back(address);
+    }
+  }
 
   Report Take() {
-    if (facts_.devices.empty()) {
+    if (bound_.empty() && facts_.devices.empty()) {
       NoDevice();
       return report_;
     }
-    for (const RdmaDevice& device : facts_.devices) {
-      if (IsUsable(device)) Device(device);
-    }
-    ConnectionManager();
+    Devices();
+    if (bound_.empty()) ConnectionManager();
     Ports();
     SharedSubnets();
     TrafficClass();
     NumaNodes();
-    Libraries();
+    if (bound_.empty()) Libraries();
+    if (!probe_.ok() && FirstBad(report_) == nullptr) {
+      report_.findings.push_back(ProblemOf(probe_.status()));
+    }
     LockedMemory();
-    report_.rdma = std::none_of(report_.findings.begin(), report_.findings.end(),
-                                [](const Finding& f) { return f.kind == Finding::Kind::kBad; });
+    report_.rdma = !bound_.empty() && FirstBad(report_) == nullptr;
     return report_;
   }
 
@@ -56,14 +84,14 @@ class Examination {
     report_.findings.push_back({Finding::Kind::kNote, std::move(text), std::move(command)});
   }
   void Bad(std::string text, std::string command) {
-    report_.findings.push_back({Finding::Kind::kBad, std::move(text), std::move(command)});
+    report_.findings.push_back(Problem(std::move(text), std::move(command)));
   }
 
   void NumaNodes() {
     const std::vector<int>& own = facts_.numa_nodes;
     for (const RdmaDevice& device : facts_.devices) {
       const int node = device.numa_node;
-      if (node < 0 || own.empty() || own == std::vector<int>{node}) continue;
+      if (node < 0 || own.empty() || own == std::vector<int>{node} || IsForeign(device)) continue;
       Note(absl::StrCat(device.name, " is on NUMA node ", node, ", but this process runs on node ",
                         absl::StrJoin(own, " or "), "; a card is slower from another node"),
            absl::StrCat("numactl --cpunodebind=", node, " --preferred=", node, " PROGRAM"));
@@ -117,16 +145,48 @@ class Examination {
   // Amazon's EFA has neither reliable connections nor a connection manager.
   static bool IsUsable(const RdmaDevice& device) { return device.type != "unspecified"; }
 
-  void Device(const RdmaDevice& device) {
-    if (device.node.empty() && facts_.device_files_hidden) {
-      Bad(absl::StrCat("this process does not see the device file of ", device.name), kShowDevices);
-    } else if (device.node.empty()) {
-      Bad(absl::StrCat(device.name, " has no device file in /dev/infiniband"),
-          "modprobe ib_uverbs    # in a container: --device=/dev/infiniband");
-    } else if (!device.may_be_opened) {
-      Bad(absl::StrCat("this user cannot open ", device.node, " (", device.name, ")"),
+  bool CanOpen(const RdmaDevice& device) const {
+    return device.may_be_opened || absl::c_any_of(bound_, [&device](const ProbedAddress& address) {
+             return address.device == device.name;
+           });
+  }
+
+  // Returns true if this process can open a device, but not this one. A container sees all devices
+  // of the host in /sys, but can open only its own.
+  bool IsForeign(const RdmaDevice& device) const {
+    const auto is_own = [this](const RdmaDevice& any) { return IsUsable(any) && CanOpen(any); };
+    return !CanOpen(device) && (!bound_.empty() || absl::c_any_of(facts_.devices, is_own));
+  }
+
+  void Devices() {
+    std::vector<std::string> hidden;
+    for (const RdmaDevice& device : facts_.devices) {
+      if (!IsUsable(device) || CanOpen(device)) continue;
+      if (IsForeign(device) && device.node.empty()) {
+        hidden.push_back(device.name);
+        continue;
+      }
+      report_.findings.push_back(DeviceProblem(device));
+      if (IsForeign(device)) report_.findings.back().kind = Finding::Kind::kNote;
+    }
+    if (hidden.empty()) return;
+    Note(absl::StrCat("this process has no device file for ", absl::StrJoin(hidden, ", "),
+                      ", which is normal in a container that has a device of its own"),
+         "");
+  }
+
+  Finding DeviceProblem(const RdmaDevice& device) const {
+    if (!device.node.empty()) {
+      return Problem(
+          absl::StrCat("this user cannot open ", device.node, " (", device.name, ")"),
           absl::StrCat("chmod 666 ", device.node, "    # permanently: apt-get install rdma-core"));
     }
+    if (facts_.device_files_hidden) {
+      return Problem(absl::StrCat("this process does not see the device file of ", device.name),
+                     kShowDevices);
+    }
+    return Problem(absl::StrCat(device.name, " has no device file in /dev/infiniband"),
+                   "modprobe ib_uverbs    # in a container: --device=/dev/infiniband");
   }
 
   void ConnectionManager() {
@@ -142,63 +202,105 @@ class Examination {
   }
 
   void Ports() {
-    std::vector<Finding> others;
+    std::vector<Finding> problems;
     for (const RdmaDevice& device : facts_.devices) {
+      if (IsForeign(device)) continue;
       if (!IsUsable(device)) {
-        others.push_back({Finding::Kind::kBad,
-                          absl::StrCat(device.name, " has no reliable connections (EFA)"), ""});
+        problems.push_back(Problem(device.name + " has no reliable connections (EFA)", ""));
         continue;
       }
-      for (const RdmaPort& port : device.ports) Port(device, port, &others);
+      for (const RdmaPort& port : device.ports) {
+        if (std::optional<Finding> problem = Port(device, port)) problems.push_back(*problem);
+      }
+    }
+    // The emulated card has no entry in /sys.
+    for (const ProbedAddress& address : bound_) {
+      if (absl::c_linear_search(report_.addresses, address.host)) continue;
+      Good(absl::StrCat(address.device, " port ", address.port, ": ", address.host,
+                        address.emulated ? " (emulated)" : ""));
+      report_.addresses.push_back(address.host);
     }
     // Problems of other ports are only notes if there is a usable port.
-    for (Finding& finding : others) {
-      finding.kind = report_.addresses.empty() ? Finding::Kind::kBad : Finding::Kind::kNote;
+    for (Finding& finding : problems) {
+      if (!report_.addresses.empty()) finding.kind = Finding::Kind::kNote;
       report_.findings.push_back(finding);
     }
-    if (report_.addresses.empty() && others.empty()) Bad("no RDMA device has a port", "");
+    if (report_.addresses.empty() && problems.empty()) Bad("no RDMA device has a port", "");
   }
 
-  void Port(const RdmaDevice& device, const RdmaPort& port, std::vector<Finding>* others) {
-    const std::string name = absl::StrCat(device.name, " port ", port.number);
+  static std::string NameOf(const RdmaDevice& device, const RdmaPort& port) {
+    return absl::StrCat(device.name, " port ", port.number);
+  }
+
+  // Adds a port that has no problem to the report, or returns the problem.
+  std::optional<Finding> Port(const RdmaDevice& device, const RdmaPort& port) {
+    std::vector<std::string> addresses;
+    for (const ProbedAddress& address : bound_) {
+      if (address.device == device.name && address.port == port.number) {
+        addresses.push_back(address.host);
+      }
+    }
+    if (addresses.empty()) {
+      const std::string name = NameOf(device, port);
+      if (std::optional<Finding> problem = PortProblem(name, port, &addresses)) return problem;
+      // Otherwise the transport has failed before it has tried the port.
+      if (probe_.ok() && CanOpen(device)) return BindProblem(name, addresses[0]);
+    }
+    std::vector<std::string> networks;
+    for (const NetworkInterface& interface : facts_.interfaces) {
+      if (absl::c_find_first_of(addresses, interface.addresses) == addresses.end()) continue;
+      networks.push_back(interface.name);
+      subnets_.insert(subnets_.end(), interface.subnets.begin(), interface.subnets.end());
+    }
+    Good(absl::StrCat(NameOf(device, port), ": ", port.state, ", ", port.link_layer, ", ",
+                      port.rate, "; ", absl::StrJoin(networks, ", "), " ",
+                      absl::StrJoin(addresses, ", "), "; ", GidTypes(port)));
+    report_.addresses.insert(report_.addresses.end(), addresses.begin(), addresses.end());
+    uses_roce_ =
+        uses_roce_ || (port.link_layer == "Ethernet" && device.type == "CA" && !device.is_software);
+    return std::nullopt;
+  }
+
+  // Returns the problem of a port that /sys shows. If there is none, fills `addresses`.
+  std::optional<Finding> PortProblem(const std::string& name, const RdmaPort& port,
+                                     std::vector<std::string>* addresses) const {
     const std::string network = port.networks.empty() ? "INTERFACE" : port.networks[0];
     if (port.state == "INIT" && port.link_layer == "InfiniBand") {
-      others->push_back({Finding::Kind::kBad, absl::StrCat(name, " waits for a subnet manager"),
-                         "apt-get install opensm    # on one machine, if no switch has one"});
-      return;
+      return Problem(name + " waits for a subnet manager",
+                     "apt-get install opensm    # on one machine, if no switch has one");
     }
     if (port.state != "ACTIVE") {
-      others->push_back({Finding::Kind::kBad, absl::StrCat(name, " is ", port.state),
-                         absl::StrCat("ip link set ", network, " up    # and check the cable")});
-      return;
+      return Problem(absl::StrCat(name, " is ", port.state),
+                     absl::StrCat("ip link set ", network, " up    # and check the cable"));
     }
-    std::vector<std::string> addresses;
     bool visible = port.networks.empty();
     for (const std::string& each : port.networks) {
       const NetworkInterface* interface = FindInterface(each);
       if (interface == nullptr) continue;
       visible = true;
-      addresses.insert(addresses.end(), interface->addresses.begin(), interface->addresses.end());
-      subnets_.insert(subnets_.end(), interface->subnets.begin(), interface->subnets.end());
+      addresses->insert(addresses->end(), interface->addresses.begin(), interface->addresses.end());
     }
     if (!visible) {
-      others->push_back(
-          {Finding::Kind::kBad,
-           absl::StrCat(name, " belongs to ", network, ", which is not in this network namespace"),
-           "docker run --network=host ..."});
-      return;
+      return Problem(
+          absl::StrCat(name, " belongs to ", network, ", which is not in this network namespace"),
+          "docker run --network=host ...");
     }
-    if (addresses.empty()) {
-      others->push_back({Finding::Kind::kBad,
-                         absl::StrCat(name, " has no IP address, which connections need"),
-                         absl::StrCat("ip address add ADDRESS/PREFIX dev ", network)});
-      return;
+    if (!addresses->empty()) return std::nullopt;
+    return Problem(name + " has no IP address, which connections need",
+                   absl::StrCat("ip address add ADDRESS/PREFIX dev ", network));
+  }
+
+  // Explains why the transport does not use `host` on the port `name`, to which /sys assigns it.
+  Finding BindProblem(const std::string& name, const std::string& host) const {
+    for (const ProbedAddress& address : *probe_) {
+      if (address.host != host || absl::IsNotFound(address.status)) continue;
+      if (!address.status.ok()) return ProblemOf(address.status);
+      // A bond uses one of its ports at a time.
+      return Problem(absl::StrCat(name, " is not used, because ", host, " is on ", address.device,
+                                  " port ", address.port),
+                     "");
     }
-    Good(absl::StrCat(name, ": ", port.state, ", ", port.link_layer, ", ", port.rate, "; ", network,
-                      " ", absl::StrJoin(addresses, ", "), "; ", GidTypes(port)));
-    report_.addresses.insert(report_.addresses.end(), addresses.begin(), addresses.end());
-    uses_roce_ =
-        uses_roce_ || (port.link_layer == "Ethernet" && device.type == "CA" && !device.is_software);
+    return Problem(absl::StrCat("librdmacm does not find ", host, " on ", name), kInstallDrivers);
   }
 
   void SharedSubnets() {
@@ -257,6 +359,8 @@ class Examination {
   }
 
   const HostFacts& facts_;
+  const RdmaProbe& probe_;
+  std::vector<ProbedAddress> bound_;  // The addresses at which the transport can listen.
   std::vector<std::string> subnets_;  // Of all usable ports.
   bool uses_roce_ = false;            // True if a usable port of a card speaks RoCE.
   Report report_;
@@ -272,13 +376,6 @@ std::string TimesText(const char* name, const LinkTimes& times) {
 const char* KindName(Finding::Kind kind) {
   constexpr const char* kNames[] = {"ok", "note", "bad"};
   return kNames[static_cast<int>(kind)];
-}
-
-const Finding* FirstBad(const Report& report) {
-  for (const Finding& finding : report.findings) {
-    if (finding.kind == Finding::Kind::kBad) return &finding;
-  }
-  return nullptr;
 }
 
 using google::protobuf::ListValue;
@@ -335,13 +432,17 @@ void DeviceJson(const RdmaDevice& device, Struct* out) {
 
 }  // namespace
 
-Report Diagnose(const HostFacts& facts) { return Examination(facts).Take(); }
+Report Diagnose(const HostFacts& facts, const RdmaProbe& probe) {
+  return Examination(facts, probe).Take();
+}
 
 void AddSelfTest(const SelfTest& test, Report* report) {
   if (report->rdma && !test.rdma.failure.empty()) {
     report->rdma = false;
     report->findings.push_back(
-        {Finding::Kind::kBad, absl::StrCat("the RDMA self-test failed: ", test.rdma.failure), ""});
+        Problem(absl::StrCat("the RDMA self-test failed: ", test.rdma.failure),
+                "ib_send_lat -R & sleep 1; ib_send_lat -R ADDRESS    # of the package perftest; "
+                "tests the card without Hawser"));
   }
   const bool both = test.grpc.measured && test.rdma.measured;
   if (both && test.rdma.least_us > test.grpc.least_us) {

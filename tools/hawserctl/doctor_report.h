@@ -1,13 +1,14 @@
 #ifndef HAWSER_TOOLS_HAWSERCTL_DOCTOR_REPORT_H_
 #define HAWSER_TOOLS_HAWSERCTL_DOCTOR_REPORT_H_
 
-// Derives from the facts about a machine whether it can use RDMA, and how to solve problems.
+// Reports whether the transport can use RDMA on a machine, and how to solve problems.
 
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
 #include "tools/hawserctl/doctor_facts.h"
+#include "transport/link/rdma/rdma_probe.h"
 
 namespace hawser::ctl {
 
@@ -41,9 +42,10 @@ struct Report {
   std::vector<Finding> findings;
 };
 
-// Returns the findings. If RDMA cannot be used, the first finding of kind kBad is the reason.
-// Nothing is bad on a machine without an RDMA device: its only finding is a note.
-Report Diagnose(const HostFacts& facts);
+// Returns the findings. `probe` decides which addresses work, and `facts` explain its failures. If
+// RDMA cannot be used, the first finding of kind kBad is the reason. Nothing is bad on a machine
+// without an RDMA device: its only finding is a note.
+Report Diagnose(const HostFacts& facts, const RdmaProbe& probe);
 
 // Adds the results of the self-test. If RDMA failed in the self-test, it cannot be used.
 void AddSelfTest(const SelfTest& test, Report* report);

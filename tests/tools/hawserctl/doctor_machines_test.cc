@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <fstream>
 #include <string>
+#include <vector>
 
 #include "tools/hawserctl/doctor_facts.h"
 #include "tools/hawserctl/doctor_report.h"
@@ -35,18 +36,33 @@ HostFacts FactsOf(const std::string& name, std::vector<NetworkInterface> interfa
   return facts;
 }
 
-// Returns the first bad finding, or an empty text if RDMA can be used.
+constexpr char kUnexplained[] = "an error of the transport";
+
+// Returns the report if the transport has failed, so that the facts must explain why.
+Report Explain(const HostFacts& facts) {
+  return Diagnose(facts, absl::UnavailableError(kUnexplained));
+}
+
+// Returns the first bad finding, or an empty text if the facts show no problem.
 std::string WhyNot(const HostFacts& facts) {
-  for (const Finding& finding : Diagnose(facts).findings) {
-    if (finding.kind == Finding::Kind::kBad) return finding.text;
+  for (const Finding& finding : Explain(facts).findings) {
+    if (finding.kind == Finding::Kind::kBad)
+      return finding.text == kUnexplained ? "" : finding.text;
   }
-  return "";
+  return "nothing is bad";
 }
 
 TEST(DoctorMachinesTest, InfinibandIsUsedWithAddressOfIpoib) {
   const HostFacts facts = FactsOf("infiniband", {{"ib0", true, false, {"10.1.0.1"}, {}}});
   EXPECT_EQ(WhyNot(facts), "");
-  EXPECT_EQ(Diagnose(facts).addresses, std::vector<std::string>{"10.1.0.1"});
+  EXPECT_EQ(Explain(facts).addresses, std::vector<std::string>{"10.1.0.1"});
+}
+
+TEST(DoctorMachinesTest, InfinibandPortHasTheAddressOfItsBond) {
+  const HostFacts facts = FactsOf(
+      "ipoib_bond", {{"ib0", true, false, {}, {}}, {"bond0", true, false, {"10.1.0.1"}, {}}});
+  EXPECT_EQ(WhyNot(facts), "");
+  EXPECT_EQ(Explain(facts).addresses, std::vector<std::string>{"10.1.0.1"});
 }
 
 TEST(DoctorMachinesTest, InfinibandWithoutSubnetManagerIsReported) {
@@ -60,7 +76,9 @@ TEST(DoctorMachinesTest, ArpSettingsMatterIfPortsShareSubnet) {
       FactsOf("roce_two_ports", {{"eth1", true, false, {"10.0.0.1"}, {"10.0.0.0/24"}},
                                  {"eth2", true, false, {"10.0.0.2"}, {"10.0.0.0/24"}}});
   const auto warns = [&facts] {
-    const Report report = Diagnose(facts);
+    const std::vector<ProbedAddress> probe = {{"10.0.0.1", {}, facts.devices[0].name, 1},
+                                              {"10.0.0.2", {}, facts.devices[1].name, 1}};
+    const Report report = Diagnose(facts, probe);
     EXPECT_TRUE(report.rdma);
     EXPECT_EQ(report.addresses.size(), 2u);
     return ReportText(report, {}).find("several RDMA ports are in 10.0.0.0/24") !=
@@ -80,7 +98,7 @@ TEST(DoctorMachinesTest, TrafficClassIsExplainedForRoceCardsOnly) {
     HostFacts facts = FactsOf(machine, {{interface, true, false, {"10.0.0.1"}, {}}});
     if (up) facts.devices[0].ports[0].state = "ACTIVE";
     EXPECT_EQ(WhyNot(facts), "");
-    return ReportText(Diagnose(facts), {}).find("rdma_traffic_class") != std::string::npos;
+    return ReportText(Explain(facts), {}).find("rdma_traffic_class") != std::string::npos;
   };
   EXPECT_TRUE(explains("roce_two_ports", "eth1", false));
   EXPECT_FALSE(explains("infiniband", "ib0", false));
@@ -91,7 +109,7 @@ TEST(DoctorMachinesTest, TrafficClassIsExplainedForRoceCardsOnly) {
 TEST(DoctorMachinesTest, IwarpIsUsed) {
   const HostFacts facts = FactsOf("iwarp", {{"eno1", true, false, {"10.0.0.1"}, {}}});
   EXPECT_EQ(WhyNot(facts), "");
-  EXPECT_EQ(Diagnose(facts).addresses, std::vector<std::string>{"10.0.0.1"});
+  EXPECT_EQ(Explain(facts).addresses, std::vector<std::string>{"10.0.0.1"});
 }
 
 TEST(DoctorMachinesTest, EfaCannotBeUsed) {
@@ -119,14 +137,14 @@ TEST(DoctorMachinesTest, ContainerWithoutDevicesAndNetworkIsReported) {
 TEST(DoctorMachinesTest, SystemdUnitWithPrivateDevicesIsReported) {
   const HostFacts facts = FactsOf("private_devices", {{"eth1", true, false, {"10.0.0.1"}, {}}});
   EXPECT_EQ(WhyNot(facts), "this process does not see the device file of rocep24s0f0");
-  const std::string text = ReportText(Diagnose(facts), {});
+  const std::string text = ReportText(Explain(facts), {});
   EXPECT_NE(text.find("PrivateDevices=no"), std::string::npos) << text;
 }
 
 TEST(DoctorMachinesTest, InterfaceOfInactivePortIsNamed) {
   const HostFacts facts = FactsOf("soft_roce", {{"eth1", false, false, {"10.0.0.1"}, {}}});
   EXPECT_EQ(WhyNot(facts), "rxe0 port 1 is DOWN");
-  const std::string text = ReportText(Diagnose(facts), {});
+  const std::string text = ReportText(Explain(facts), {});
   EXPECT_NE(text.find("ip link set eth1 up"), std::string::npos) << text;
 }
 

@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include <string>
+#include <vector>
 
 namespace hawser::ctl {
 namespace {
@@ -42,6 +43,15 @@ HostFacts GoodHost() {
   return facts;
 }
 
+// Returns what the transport finds on GoodHost.
+std::vector<ProbedAddress> GoodProbe() {
+  return {{"192.168.0.5", absl::NotFoundError("no device"), "", 0},
+          {"10.0.0.1", absl::OkStatus(), "mlx5_0", 1},
+          {"fd00::1", absl::OkStatus(), "mlx5_0", 1}};
+}
+
+absl::Status Failure() { return absl::UnavailableError("the cause; the remedy"); }
+
 SelfTest GoodTest() {
   SelfTest test;
   test.round_trips = 200;
@@ -51,8 +61,9 @@ SelfTest GoodTest() {
 }
 
 // Expects that RDMA cannot be used, and the text and the command of the first bad finding.
-void ExpectFirstBad(const HostFacts& facts, const std::string& text, const std::string& command) {
-  const Report report = Diagnose(facts);
+void ExpectFirstBad(const HostFacts& facts, const std::string& text, const std::string& command,
+                    const RdmaProbe& probe = Failure()) {
+  const Report report = Diagnose(facts, probe);
   EXPECT_FALSE(report.rdma);
   for (const Finding& finding : report.findings) {
     if (finding.kind != Finding::Kind::kBad) continue;
@@ -65,7 +76,7 @@ void ExpectFirstBad(const HostFacts& facts, const std::string& text, const std::
 
 TEST(DoctorReportTest, HealthyMachineCanUseRdma) {
   const HostFacts facts = GoodHost();
-  Report report = Diagnose(facts);
+  Report report = Diagnose(facts, GoodProbe());
   AddSelfTest(GoodTest(), &report);
   EXPECT_TRUE(report.rdma);
   EXPECT_EQ(ReportText(report, GoodTest()),
@@ -86,7 +97,7 @@ TEST(DoctorReportTest, HealthyMachineCanUseRdma) {
 
 // Expects that RDMA cannot be used, and that the only finding is a note.
 void ExpectOnlyNote(const HostFacts& facts, const std::string& text, const std::string& command) {
-  const Report report = Diagnose(facts);
+  const Report report = Diagnose(facts, Failure());
   EXPECT_FALSE(report.rdma);
   ASSERT_EQ(report.findings.size(), 1u);
   EXPECT_EQ(report.findings[0].kind, Finding::Kind::kNote);
@@ -119,10 +130,10 @@ TEST(DoctorReportTest, NothingIsBadOnAMachineWithoutDevice) {
   facts.devices.clear();
   facts.missing_libraries = {"libibverbs.so.1"};
   facts.locked_bytes_max = 0;
-  const std::string text = ReportText(Diagnose(facts), {});
+  const std::string text = ReportText(Diagnose(facts, Failure()), {});
   EXPECT_EQ(text.find("bad"), std::string::npos) << text;
   EXPECT_NE(text.find("\nHawser uses gRPC on this machine."), std::string::npos) << text;
-  const std::string json = ReportJson(facts, Diagnose(facts), {}).value();
+  const std::string json = ReportJson(facts, Diagnose(facts, Failure()), {}).value();
   EXPECT_NE(json.find("\"why\": \"there is no RDMA device"), std::string::npos) << json;
 }
 
@@ -131,7 +142,7 @@ TEST(DoctorReportTest, TextEndsWithReasonAndCommand) {
   facts.devices[0].ports[0].state = "DOWN";
   SelfTest test = GoodTest();
   test.rdma = LinkTimes();
-  const std::string text = ReportText(Diagnose(facts), test);
+  const std::string text = ReportText(Diagnose(facts, Failure()), test);
   const std::string end =
       "  grpc  minimum 40.0 us, median 55.0 us\n"
       "Only gRPC can be used: mlx5_0 port 1 is DOWN.\n"
@@ -188,21 +199,70 @@ TEST(DoctorReportTest, OneUsablePortIsEnough) {
   facts.devices.push_back(facts.devices[0]);
   facts.devices[1].name = "mlx5_1";
   facts.devices[1].ports[0].state = "DOWN";
-  const Report report = Diagnose(facts);
+  const Report report = Diagnose(facts, GoodProbe());
   EXPECT_TRUE(report.rdma);
   EXPECT_NE(ReportText(report, {}).find("note  mlx5_1 port 1 is DOWN\n"), std::string::npos);
+}
+
+TEST(DoctorReportTest, FailureThatSysDoesNotExplainHasTheTransportsRemedy) {
+  ExpectFirstBad(GoodHost(), "the cause", "the remedy");
+  std::vector<ProbedAddress> probe = GoodProbe();
+  probe[1].status = probe[2].status = Failure();
+  ExpectFirstBad(GoodHost(), "the cause", "the remedy", probe);
+  probe[1].status = absl::NotFoundError("no device");
+  ExpectFirstBad(
+      GoodHost(), "librdmacm does not find 10.0.0.1 on mlx5_0 port 1",
+      "apt-get install ibverbs-providers    # libibverbs may lack the driver of the card", probe);
+}
+
+TEST(DoctorReportTest, TransportIsBelievedWhateverSysShows) {
+  HostFacts facts = GoodHost();
+  facts.devices[0].ports[0].networks.clear();
+  facts.devices[0].node.clear();
+  facts.devices[0].may_be_opened = facts.connection_manager = false;
+  const Report report = Diagnose(facts, GoodProbe());
+  EXPECT_TRUE(report.rdma);
+  EXPECT_EQ(ReportText(report, {}), ReportText(Diagnose(GoodHost(), GoodProbe()), {}));
+}
+
+TEST(DoctorReportTest, DevicesOfOtherContainersAreNoProblem) {
+  HostFacts facts = GoodHost();
+  for (const char* name : {"mlx5_1", "mlx5_2"}) {
+    RdmaDevice other = facts.devices.back();
+    other.name = name;
+    other.node.clear();
+    other.may_be_opened = false;
+    facts.devices.insert(facts.devices.begin(), other);
+  }
+  const Report report = Diagnose(facts, GoodProbe());
+  EXPECT_TRUE(report.rdma);
+  EXPECT_EQ(report.addresses, (std::vector<std::string>{"10.0.0.1", "fd00::1"}));
+  EXPECT_EQ(report.findings[0].text.find("this process has no device file for mlx5_2, mlx5_1"), 0u);
+  facts.interfaces[2].addresses.clear();
+  ExpectFirstBad(facts, "mlx5_0 port 1 has no IP address, which connections need",
+                 "ip address add ADDRESS/PREFIX dev eth1", std::vector<ProbedAddress>());
+}
+
+TEST(DoctorReportTest, StandbyPortOfBondIsOnlyNoted) {
+  HostFacts facts = GoodHost();
+  facts.devices.push_back(facts.devices[0]);
+  facts.devices[1].name = "mlx5_1";
+  const std::string text = ReportText(Diagnose(facts, GoodProbe()), {});
+  EXPECT_NE(text.find("note  mlx5_1 port 1 is not used, because 10.0.0.1 is on mlx5_0 port 1\n"),
+            std::string::npos)
+      << text;
 }
 
 TEST(DoctorReportTest, LockedMemory) {
   HostFacts facts = GoodHost();
   facts.locked_bytes_max = 64 * 1024;
   ExpectFirstBad(facts, "this process can lock 0.06 MiB of memory; one link needs 0.69 MiB",
-                 "ulimit -l unlimited    # in a systemd unit: LimitMEMLOCK=infinity");
+                 "ulimit -l unlimited    # in a systemd unit: LimitMEMLOCK=infinity", GoodProbe());
   facts.ignores_lock_limit = true;
-  EXPECT_TRUE(Diagnose(facts).rdma);
+  EXPECT_TRUE(Diagnose(facts, GoodProbe()).rdma);
   facts.ignores_lock_limit = false;
   facts.locked_bytes_max = 8 * kMiB;
-  const Report report = Diagnose(facts);
+  const Report report = Diagnose(facts, GoodProbe());
   EXPECT_TRUE(report.rdma);
   EXPECT_EQ(report.findings.back().text,
             "this process can lock 8.00 MiB of memory; with default options, each peer needs up to "
@@ -210,7 +270,7 @@ TEST(DoctorReportTest, LockedMemory) {
 }
 
 TEST(DoctorReportTest, FailedSelfTestMeansRdmaCannotBeUsed) {
-  Report report = Diagnose(GoodHost());
+  Report report = Diagnose(GoodHost(), GoodProbe());
   SelfTest test = GoodTest();
   test.rdma = {false, 0, 0, "cannot connect: event 8, status -110"};
   AddSelfTest(test, &report);
@@ -220,10 +280,11 @@ TEST(DoctorReportTest, FailedSelfTestMeansRdmaCannotBeUsed) {
             std::string::npos)
       << text;
   EXPECT_NE(text.find("  rdma  failed: cannot connect"), std::string::npos);
+  EXPECT_NE(text.find("To solve this: ib_send_lat"), std::string::npos);
 }
 
 TEST(DoctorReportTest, SlowRdmaIsNoted) {
-  Report report = Diagnose(GoodHost());
+  Report report = Diagnose(GoodHost(), GoodProbe());
   SelfTest test = GoodTest();
   test.rdma.least_us = 100;
   AddSelfTest(test, &report);
@@ -235,7 +296,7 @@ TEST(DoctorReportTest, JsonHasReasonFindingsAndDevices) {
   HostFacts facts = GoodHost();
   facts.interfaces[2].addresses.clear();
   google::protobuf::Struct json;
-  const std::string text = ReportJson(facts, Diagnose(facts), GoodTest()).value();
+  const std::string text = ReportJson(facts, Diagnose(facts, Failure()), GoodTest()).value();
   ASSERT_TRUE(google::protobuf::util::JsonStringToMessage(text, &json).ok()) << text;
   const auto& fields = json.fields();
   EXPECT_EQ(fields.at("link").string_value(), "grpc");
@@ -257,7 +318,7 @@ TEST(DoctorReportTest, JsonHasReasonFindingsAndDevices) {
 TEST(DoctorReportTest, CardOnAnotherNumaNodeIsNamed) {
   HostFacts facts = GoodHost();
   const auto mentions = [&facts](const char* text) {
-    return ReportText(Diagnose(facts), GoodTest()).find(text) != std::string::npos;
+    return ReportText(Diagnose(facts, GoodProbe()), GoodTest()).find(text) != std::string::npos;
   };
   facts.numa_nodes = {0};
   EXPECT_FALSE(mentions("NUMA"));
@@ -268,7 +329,7 @@ TEST(DoctorReportTest, CardOnAnotherNumaNodeIsNamed) {
   EXPECT_TRUE(mentions("numactl --cpunodebind=1 --preferred=1"));
   facts.numa_nodes = {0, 1};
   EXPECT_TRUE(mentions("runs on node 0 or 1;"));
-  EXPECT_TRUE(Diagnose(facts).rdma);
+  EXPECT_TRUE(Diagnose(facts, GoodProbe()).rdma);
 }
 
 }  // namespace

@@ -17,6 +17,8 @@ namespace {
 // The name of the device that libhawser_card.so emulates.
 constexpr absl::string_view kEmulatedCard = "card0";
 
+constexpr char kListAddresses[] = "; hawserctl doctor lists the addresses for rdma_listen_address";
+
 constexpr int kListenBacklog = 16;
 constexpr size_t kListenersMax = 8;
 
@@ -57,6 +59,23 @@ absl::StatusOr<std::vector<Address>> ParsePermitted(const Options& options) {
   return permitted;
 }
 
+// Returns what to do if the connection manager cannot be opened because of the errno `error`.
+const char* ChannelRemedy(int error) {
+  switch (error) {
+    case ENOENT:
+      return "modprobe rdma_ucm, or start the container with --device=/dev/infiniband";
+    case EACCES:
+      return "chmod 666 /dev/infiniband/rdma_cm";
+    case EPERM:
+      return "start the container with --device=/dev/infiniband, or set DeviceAllow in the unit";
+    case EMFILE:
+    case ENFILE:
+      return "raise the limit of open files (ulimit -n)";
+    default:  // libibverbs has found no device for which it has a driver.
+      return "apt-get install ibverbs-providers && modprobe ib_uverbs";
+  }
+}
+
 bool Contains(const std::vector<std::string>& list, const std::string& text) {
   return std::find(list.begin(), list.end(), text) != list.end();
 }
@@ -83,6 +102,14 @@ RdmaListeners::RdmaListeners(const Options& options, Verbs* verbs)
       permitted_(ParsePermitted(options).value_or(std::vector<Address>())),
       traffic_class_(static_cast<uint8_t>(options.rdma_traffic_class)),
       verbs_(verbs) {}
+
+absl::Status RdmaListeners::OpenChannel() {
+  channel_ = verbs_->CreateEventChannel();
+  if (channel_ != nullptr) return absl::OkStatus();
+  const int error = errno;
+  return absl::UnavailableError(absl::StrCat(
+      "cannot open the connection manager: ", std::strerror(error), "; ", ChannelRemedy(error)));
+}
 
 std::vector<LocalAddress> RdmaListeners::PermittedAddresses() {
   std::vector<LocalAddress> addresses;
@@ -118,10 +145,8 @@ bool RdmaListeners::IsCurrent(const Listener& listener,
 RdmaListeners::State RdmaListeners::Update(bool has_devices) {
   state_.complete = true;
   if (has_devices && channel_ == nullptr) {
-    channel_ = verbs_->CreateEventChannel();
-    if (channel_ == nullptr) {
-      state_.absence = absl::StrCat("cannot open the connection manager: ", std::strerror(errno),
-                                    "; hawserctl doctor names the remedy");
+    if (const absl::Status opened = OpenChannel(); !opened.ok()) {
+      state_.absence = std::string(opened.message());
       state_.complete = false;
       return state_;
     }
@@ -129,7 +154,8 @@ RdmaListeners::State RdmaListeners::Update(bool has_devices) {
   }
   const std::vector<LocalAddress> addresses =
       has_devices ? PermittedAddresses() : std::vector<LocalAddress>();
-  state_.absence = has_devices ? absl::StrCat("this host does not have the IP address of ", option_)
+  state_.absence = has_devices ? absl::StrCat("this host does not have the IP address of ", option_,
+                                              kListAddresses)
                                : std::string(kNoRdmaDevice);
   EraseIf(&listeners_, [&](const Listener& listener) {
     if (IsCurrent(listener, addresses)) return false;
@@ -156,6 +182,30 @@ RdmaListeners::State RdmaListeners::Update(bool has_devices) {
   return state_;
 }
 
+RdmaProbe RdmaListeners::Probe() {
+  if (verbs_->HostStamp() == 0) return absl::UnavailableError(kNoRdmaDevice);
+  if (absl::Status opened = OpenChannel(); !opened.ok()) return opened;
+  std::vector<ProbedAddress> results;
+  for (const LocalAddress& local : PermittedAddresses()) {
+    ProbedAddress& result = results.emplace_back();
+    result.host = local.host;
+    result.status = Listen(local);
+    if (!result.status.ok()) continue;
+    rdma_cm_id* const id = listeners_.back().id;
+    result.device = id->verbs->device->name;
+    result.port = id->port_num;
+    result.emulated = result.device == kEmulatedCard;
+    ibv_port_attr port{};
+    if (verbs_->QueryPort(id->verbs, id->port_num, &port) == 0 && port.state != IBV_PORT_ACTIVE) {
+      result.status = absl::UnavailableError(absl::StrCat(
+          result.device, " port ", result.port, " is not active; rdma link show prints its state"));
+    }
+    verbs_->DestroyId(id);
+    listeners_.pop_back();
+  }
+  return results;
+}
+
 bool RdmaListeners::Uses(const ibv_context* device) const {
   return std::any_of(listeners_.begin(), listeners_.end(),
                      [device](const Listener& listener) { return listener.id->verbs == device; });
@@ -163,7 +213,9 @@ bool RdmaListeners::Uses(const ibv_context* device) const {
 
 absl::Status RdmaListeners::Listen(const LocalAddress& local) {
   if (!local.obstacle.empty()) {
-    return absl::PermissionDeniedError(local.obstacle + "; hawserctl doctor names the remedy");
+    return absl::PermissionDeniedError(
+        local.obstacle +
+        "; chmod 666 that file, or start the container with --device=/dev/infiniband");
   }
   const std::string& host = local.host;
   uint16_t& port = ports_[host];
@@ -177,7 +229,8 @@ absl::Status RdmaListeners::Listen(const LocalAddress& local) {
   absl::Status status;
   const int error = verbs_->BindAddr(id, address.get());
   if (error == ENODEV || (error == 0 && id->verbs == nullptr)) {
-    status = absl::NotFoundError(absl::StrCat(host, " is not an address of an RDMA device"));
+    status = absl::NotFoundError(
+        absl::StrCat(host, " is not an address of an RDMA device", kListAddresses));
   } else if (error != 0) {
     status = VerbsError(absl::StrCat("bind ", host), error);
   } else if (const int failure = verbs_->Listen(id, kListenBacklog); failure != 0) {

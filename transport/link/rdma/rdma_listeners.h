@@ -10,6 +10,7 @@
 
 #include "absl/status/status.h"
 #include "transport/link/address.h"
+#include "transport/link/rdma/rdma_probe.h"
 #include "transport/link/rdma/verbs.h"
 #include "transport/options.h"
 
@@ -45,6 +46,9 @@ class RdmaListeners {
 
   // Starts to listen on addresses that have appeared, and stops on those that have disappeared.
   State Update(bool has_devices);
+  // Listens at each permitted address in turn, and keeps no listener. An address on a port that is
+  // not active counts as failed. REQUIRES: Update is never called.
+  RdmaProbe Probe();
   // Returns true if a listener is bound to `device`.
   bool Uses(const ibv_context* device) const;
   // Destroys the listener `id`, whose device was removed or has lost the address. Returns false if
@@ -64,6 +68,7 @@ class RdmaListeners {
     LocalAddress address;
   };
 
+  absl::Status OpenChannel();
   // Returns the IP addresses of the host on which the options permit to listen. Adds their ports to
   // ports_.
   std::vector<LocalAddress> PermittedAddresses();

@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/match.h"
@@ -34,8 +35,12 @@ class ScriptedNic final : public FakeNic {
     return has_address ? all : std::vector<LocalAddress>();
   }
   rdma_event_channel* CreateEventChannel() override {
-    errno = EMFILE;
-    return has_descriptors ? FakeNic::CreateEventChannel() : nullptr;
+    errno = channel_error;
+    return channel_error == 0 ? FakeNic::CreateEventChannel() : nullptr;
+  }
+  int QueryPort(ibv_context* device, uint8_t port, ibv_port_attr* attributes) override {
+    attributes->state = port_state;
+    return FakeNic::QueryPort(device, port, attributes);
   }
   int BindAddr(rdma_cm_id* id, const sockaddr* address) override {
     return bind_error != 0 ? bind_error : FakeNic::BindAddr(id, address);
@@ -72,7 +77,8 @@ class ScriptedNic final : public FakeNic {
 
   uint64_t stamp = 1;
   bool has_address = true;
-  bool has_descriptors = true;
+  int channel_error = 0;
+  ibv_port_state port_state = IBV_PORT_ACTIVE;
   int bind_error = 0;
   std::string obstacle;
 
@@ -111,6 +117,7 @@ class RdmaDevicesTest : public ::testing::Test {
     ASSERT_EQ(pair_.a.provider->links() + pair_.b.provider->links(), 0u);
   }
   const std::string& absence() const { return pair_.a.provider->absence(); }
+  RdmaProbe Probe() { return RdmaListeners(pair_.a.options, nic_.get()).Probe(); }
 
   Lines log_;
   const LogSink sink_ = [this](const LogLine& line) {
@@ -189,12 +196,12 @@ TEST_F(RdmaDevicesTest, UnchangedHostWithoutRdmaAddressIsNotSearchedForever) {
 }
 
 TEST_F(RdmaDevicesTest, ListeningIsRetriedUntilErrorsHaveEnded) {
-  nic_->has_descriptors = false;
+  nic_->channel_error = EMFILE;
   nic_->bind_error = EADDRINUSE;
   pair_.Open();
   RunMs(8000);
   EXPECT_TRUE(absl::StartsWith(absence(), "cannot open the connection manager")) << absence();
-  nic_->has_descriptors = true;
+  nic_->channel_error = 0;
   RunMs(8000);
   EXPECT_TRUE(absl::StartsWith(absence(), "cannot bind 10.0.0.1")) << absence();
   nic_->bind_error = 0;
@@ -212,11 +219,40 @@ TEST_F(RdmaDevicesTest, DeviceThatMayNotBeOpenedIsNamedAndUsedOncePermitted) {
   nic_->bind_error = EIO;
   pair_.Open();
   RunMs(8000);
-  EXPECT_EQ(absence(), "cannot open uverbs0; hawserctl doctor names the remedy");
+  EXPECT_EQ(absence(),
+            "cannot open uverbs0; chmod 666 that file, or start the container with "
+            "--device=/dev/infiniband");
   nic_->obstacle.clear();
   nic_->bind_error = 0;
   RunMs(1100);
   EXPECT_TRUE(pair_.a.Listens());
+}
+
+TEST_F(RdmaDevicesTest, ProbeNamesTheDeviceOfAnAddressOrWhyThereIsNone) {
+  ASSERT_EQ(Probe().value().size(), 1u);
+  const ProbedAddress address = Probe().value()[0];
+  EXPECT_TRUE(address.status.ok()) << address.status;
+  EXPECT_EQ(address.host, kHostA);
+  EXPECT_EQ(address.device, "fake0");
+  nic_->port_state = IBV_PORT_DOWN;
+  EXPECT_TRUE(absl::StrContains(Probe().value()[0].status.message(), "is not active; rdma link"));
+  nic_->bind_error = ENODEV;
+  EXPECT_TRUE(absl::IsNotFound(Probe().value()[0].status));
+  nic_->stamp = 0;
+  EXPECT_EQ(Probe().status().message(), kNoRdmaDevice);
+}
+
+TEST_F(RdmaDevicesTest, EachFailureOfTheConnectionManagerHasItsRemedy) {
+  for (const auto& [error, remedy] : {std::pair{ENODEV, "; apt-get install ibverbs-providers"},
+                                      {ENOENT, "; modprobe rdma_ucm"},
+                                      {EACCES, "; chmod 666 /dev/infiniband/rdma_cm"},
+                                      {EPERM, "--device=/dev/infiniband"},
+                                      {EMFILE, "ulimit -n"}}) {
+    nic_->channel_error = error;
+    const std::string text = RdmaListeners(pair_.a.options, nic_.get()).Update(true).absence;
+    EXPECT_TRUE(absl::StrContains(text, remedy)) << text;
+    EXPECT_EQ(Probe().status().message(), text);
+  }
 }
 
 TEST_F(RdmaDevicesTest, LinesOfOtherThreadAreLoggedByLoopAndNotAfterShutdown) {

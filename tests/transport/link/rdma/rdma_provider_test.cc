@@ -232,7 +232,9 @@ TEST_P(RdmaProviderTest, OnlyExistingAddressesOfOptionAreUsed) {
   pair.Open();
   EXPECT_EQ(pair.a.provider->addresses(), std::vector<std::string>{"10.0.0.1:7009"});
   EXPECT_TRUE(pair.b.provider->addresses().empty());
-  EXPECT_EQ(pair.b.provider->absence(), "this host does not have the IP address of 10.9.9.9:0");
+  EXPECT_EQ(pair.b.provider->absence(),
+            "this host does not have the IP address of 10.9.9.9:0; hawserctl doctor lists the "
+            "addresses for rdma_listen_address");
 }
 
 // A completion between the last poll and the request for notification causes no notification.
@@ -404,7 +406,9 @@ TEST(RdmaUnusableCardTest, CardWithoutConnectionManagerIsNotUsed) {
   RdmaPair pair(fabric);
   pair.Open();
   EXPECT_TRUE(pair.a.provider->addresses().empty());
-  EXPECT_EQ(pair.a.provider->absence(), "10.0.0.1 is not an address of an RDMA device");
+  EXPECT_EQ(pair.a.provider->absence(),
+            "10.0.0.1 is not an address of an RDMA device; hawserctl doctor lists the addresses "
+            "for rdma_listen_address");
 }
 
 TEST(RdmaCryptographyTest, OpenSslWithoutAlgorithmsIsReportedWithItsReason) {
