@@ -154,6 +154,7 @@ TEST(DoctorReportTest, TextEndsWithReasonAndCommand) {
 TEST(DoctorReportTest, MissingAndInaccessibleDeviceFilesAreReported) {
   HostFacts facts = GoodHost();
   facts.devices[0].node.clear();
+  facts.devices[0].may_be_opened = false;
   ExpectFirstBad(facts, "mlx5_0 has no device file in /dev/infiniband",
                  "modprobe ib_uverbs    # in a container: --device=/dev/infiniband");
   facts = GoodHost();
