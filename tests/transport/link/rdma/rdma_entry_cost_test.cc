@@ -118,9 +118,9 @@ TEST(RdmaEntryCostTest, EntryTakesFewRequestsAndCopies) {
       {64, kPlain, false, 1, 1, 0.5},        {64, kAead, false, 1, 1, 0.5},
       {4096, kPlain, false, 1, 1, 1.1},      {4096, kPlain, true, 1, 1, 1.1},
       {4096, kAead, false, 1, 1, 1.1},       {65536, kPlain, false, 9, 1, 1.1},
-      {65536, kPlain, true, 9, 1, 0.1},      {65536, kAead, false, 9, 1, 0.1},
+      {65536, kPlain, true, 9, 1, 0.1},      {65536, kAead, false, 9, 3, 0.1},
       {1 << 20, kPlain, false, 129, 9, 1.1}, {1 << 20, kPlain, true, 129, 9, 0.1},
-      {1 << 20, kAead, false, 129, 9, 0.1},
+      {1 << 20, kAead, false, 129, 36, 0.1},
   };
   std::printf(
       "| entry, bytes | encrypted | registered | requests | doorbells | copies: leader | follower "
@@ -139,6 +139,8 @@ TEST(RdmaEntryCostTest, EntryTakesFewRequestsAndCopies) {
     std::fflush(stdout);
     EXPECT_LE(leader.requests, row.requests_max);
     EXPECT_LE(leader.doorbells, row.doorbells_max);
+    // The follower must be able to decrypt while the leader encrypts.
+    EXPECT_LE(leader.requests, (row.security == kAead ? 4 : 16) * leader.doorbells);
     EXPECT_LE(leader.copies, row.copies_max);
     // With encryption, only the first fragment and a short last one are copied.
     const double joined_copies_max = row.security == kAead ? 0.2 : 1.1;
