@@ -24,19 +24,23 @@ struct Block {
   int64_t freed_ns = 0;
 };
 
-// The freed large blocks of the process. Makes no system call while it has its lock.
+// The freed large or medium blocks of the process. Makes no system call while it has its lock.
 class IdleBlocks {
  public:
-  // The instance is never destroyed, because threads can free blocks while the process exits.
-  static IdleBlocks& Get() {
-    static auto* const blocks = new IdleBlocks;
+  // The instances are never destroyed, because threads can free blocks while the process exits.
+  static IdleBlocks& Large() {
+    static auto* const blocks = new IdleBlocks(kIdleBlockBytesMax);
+    return *blocks;
+  }
+  static IdleBlocks& Medium() {
+    static auto* const blocks = new IdleBlocks(kIdleMediumBytesMax);
     return *blocks;
   }
 
   // Returns false if there is no room for `block`.
   bool Add(const Block& block) {
     MutexLock lock(&mu_);
-    if (block.bytes > kIdleBlockBytesMax - bytes_) return false;
+    if (block.bytes > bytes_max_ - bytes_) return false;
     blocks_.push_back(block);
     bytes_ += block.bytes;
     return true;
@@ -55,6 +59,14 @@ class IdleBlocks {
     return closest == blocks_.rend() ? Block() : Take(closest.base() - 1);
   }
 
+  // Removes the newest block of `bytes` bytes. Returns an empty block if there is none.
+  Block TakeEqual(size_t bytes) {
+    MutexLock lock(&mu_);
+    const auto equal = std::find_if(blocks_.rbegin(), blocks_.rend(),
+                                    [bytes](const Block& block) { return block.bytes == bytes; });
+    return equal == blocks_.rend() ? Block() : Take(equal.base() - 1);
+  }
+
   // Removes a block that was freed at least `idle_ns` ago. Returns an empty block if there is none.
   // Takes no lock if there are no blocks, because each event loop calls it with its timers.
   Block TakeOld(int64_t idle_ns) {
@@ -65,6 +77,8 @@ class IdleBlocks {
   }
 
  private:
+  explicit IdleBlocks(size_t bytes_max) : bytes_max_(bytes_max) {}
+
   Block Take(std::vector<Block>::iterator place) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) {
     const Block block = *place;
     blocks_.erase(place);
@@ -72,6 +86,7 @@ class IdleBlocks {
     return block;
   }
 
+  const size_t bytes_max_;
   Mutex mu_;
   std::vector<Block> blocks_ ABSL_GUARDED_BY(mu_);  // The oldest first.
   std::atomic<size_t> bytes_{0};                    // Changed only with mu_.
@@ -118,8 +133,12 @@ bool CanMapMemory(size_t bytes) {
 }
 
 void* AllocateBlock(size_t bytes) {
-  if (bytes < kLargeBlockBytesMin) return std::malloc(bytes);
-  if (const Block idle = IdleBlocks::Get().TakeClosest(bytes); idle.memory != nullptr) {
+  if (bytes < kMediumBlockBytesMin) return std::malloc(bytes);
+  if (bytes < kLargeBlockBytesMin) {
+    void* const idle = IdleBlocks::Medium().TakeEqual(BlockBytes(bytes)).memory;
+    return idle != nullptr ? idle : std::malloc(BlockBytes(bytes));
+  }
+  if (const Block idle = IdleBlocks::Large().TakeClosest(bytes); idle.memory != nullptr) {
     if (idle.bytes == bytes) return idle.memory;
     // The block keeps its pages, and nothing is copied.
     if (void* const resized = Remap(idle.memory, idle.bytes, bytes)) return resized;
@@ -129,7 +148,7 @@ void* AllocateBlock(size_t bytes) {
 }
 
 void* GrowBlock(void* block, size_t bytes, size_t new_bytes) {
-  if (new_bytes < kLargeBlockBytesMin) return std::realloc(block, new_bytes);
+  if (new_bytes < kLargeBlockBytesMin) return std::realloc(block, BlockBytes(new_bytes));
   if (bytes >= kLargeBlockBytesMin) return Remap(block, bytes, new_bytes);
   void* const grown = AllocateBlock(new_bytes);
   if (grown == nullptr || block == nullptr) return grown;
@@ -139,8 +158,13 @@ void* GrowBlock(void* block, size_t bytes, size_t new_bytes) {
 }
 
 void FreeBlock(void* block, size_t bytes) {
-  if (bytes < kLargeBlockBytesMin) return std::free(block);
-  if (!IdleBlocks::Get().Add({block, bytes, MonotonicNs()})) munmap(block, bytes);
+  if (bytes < kMediumBlockBytesMin) return std::free(block);
+  const Block freed = {block, BlockBytes(bytes), MonotonicNs()};
+  if (bytes < kLargeBlockBytesMin) {
+    if (!IdleBlocks::Medium().Add(freed)) std::free(block);
+  } else if (!IdleBlocks::Large().Add(freed)) {
+    munmap(block, bytes);
+  }
 }
 
 bool Reserve(std::string* text, size_t bytes) {
@@ -156,7 +180,8 @@ bool Reserve(std::string* text, size_t bytes) {
 }
 
 void ReleaseIdleBlocks(int64_t idle_ns) {
-  for (Block block; (block = IdleBlocks::Get().TakeOld(idle_ns)).memory != nullptr;) {
+  while (void* const memory = IdleBlocks::Medium().TakeOld(idle_ns).memory) std::free(memory);
+  for (Block block; (block = IdleBlocks::Large().TakeOld(idle_ns)).memory != nullptr;) {
     munmap(block.memory, block.bytes);
   }
 }

@@ -10,13 +10,24 @@
 #include <cstdint>
 #include <string>
 
+#include "absl/base/config.h"
+
 namespace hawser {
 
 // Smaller blocks come from malloc.
 inline constexpr size_t kLargeBlockBytesMin = size_t{1} << 20;
+// Blocks of malloc are used again from this size on. When a Raft frees a batch of them, malloc
+// would return their pages as well.
+inline constexpr size_t kMediumBlockBytesMin = size_t{32} << 10;
+// The limit for the freed medium blocks that a process keeps. AddressSanitizer must see each free.
+#ifdef ABSL_HAVE_ADDRESS_SANITIZER
+inline constexpr size_t kIdleMediumBytesMax = 0;
+#else
+inline constexpr size_t kIdleMediumBytesMax = size_t{16} << 20;
+#endif
 // The limit for the freed large blocks that a process keeps.
 inline constexpr size_t kIdleBlockBytesMax = size_t{256} << 20;
-// How long freed large blocks should be kept for the next messages.
+// How long freed blocks should be kept for the next messages.
 inline constexpr int64_t kIdleBlockNs = int64_t{5} * 1000 * 1000 * 1000;
 
 // What a large allocation must leave of the memory that the process may map. Its failure ends one
@@ -28,6 +39,15 @@ inline constexpr size_t kHeadroomBytes = size_t{16} << 20;
 void* MapMemory(size_t bytes);
 // Returns true if MapMemory would succeed now.
 bool CanMapMemory(size_t bytes);
+
+// Returns how much memory a block of `bytes` bytes occupies. Medium blocks have eight sizes between
+// two powers of two, so that one can replace another.
+inline size_t BlockBytes(size_t bytes) {
+  if (bytes < kMediumBlockBytesMin || bytes >= kLargeBlockBytesMin) return bytes;
+  size_t step = kMediumBlockBytesMin / 8;
+  while (16 * step < bytes) step *= 2;
+  return (bytes + step - 1) & ~(step - 1);
+}
 
 // Returns `bytes` bytes with the alignment of malloc, or nullptr if there is no memory.
 void* AllocateBlock(size_t bytes);

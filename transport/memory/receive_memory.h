@@ -31,13 +31,13 @@ class ReceiveBlock : public ReceiveBuffer {
   }
   char* data() { return reinterpret_cast<char*>(this + 1); }
   size_t size() const { return bytes_; }
-  size_t held_bytes() const override { return sizeof(ReceiveBlock) + bytes_; }
+  size_t held_bytes() const override { return BlockBytes(sizeof(ReceiveBlock) + bytes_); }
 
  private:
   explicit ReceiveBlock(size_t bytes) : bytes_(bytes) {}
   ~ReceiveBlock() override = default;
   void Free() override {
-    const size_t bytes = held_bytes();
+    const size_t bytes = sizeof(ReceiveBlock) + bytes_;
     this->~ReceiveBlock();
     FreeBlock(this, bytes);
   }

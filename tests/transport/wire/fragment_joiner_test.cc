@@ -137,6 +137,11 @@ TEST_F(FragmentJoinerTest, BlockCanBeReleasedOnAnotherThread) {
   std::thread([moved = std::move(lease)]() mutable { moved.Release(); }).join();
 }
 
+TEST(ReceiveBlockTest, LeaseCountsTheRoundingOfAMediumBlock) {
+  const Lease lease(ReceiveBlock::Make(64 << 10));
+  EXPECT_EQ(lease.held_bytes(), 72u << 10);
+}
+
 TEST_F(FragmentJoinerTest, DestructorFreesIncompleteMessage) {
   // Sanitizers report a leak if the memory is not freed.
   EXPECT_EQ(Add(0, false, "a", kBytesMax), CloseReason::kNone);
