@@ -8,6 +8,7 @@
 // of leader and follower. hawser_poll: The member's thread does everything inside
 // Transport::Poll(). Long entries are sent with a Hold on memory that never changes, and short
 // ones are copied into a frame. hawser_rdma: The same as hawser, but over RDMA instead of gRPC.
+// hawser_thread and hawser_rdma_thread: A RaftThread runs the logic of leader and follower.
 
 #include <memory>
 

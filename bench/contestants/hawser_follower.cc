@@ -10,6 +10,7 @@
 #include "absl/synchronization/notification.h"
 #include "bench/contestants/hawser.h"
 #include "bench/contestants/hawser_node.h"
+#include "bench/contestants/raft_thread.h"
 #include "bench/replication/group_map.h"
 #include "bench/replication/replica_follower.h"
 #include "bench/replication/sync_thread.h"
@@ -28,6 +29,10 @@ class HawserFollower : public FollowerSide, private RaftHandler {
         groups_(setup.workload().groups(), setup.workload().entries_per_message()),
         follower_(setup.workload()),
         responses_(&follower_, fail_, [this](uint64_t index) { Respond(index); }),
+        raft_thread_(setup.workload(),
+                     [this](NodeId, GroupId group, const MessageView& message) {
+                       OnAppend(group, message);
+                     }),
         node_(setup, mode, link) {
     resp_.type = MessageType::kAppResp;
     resp_.to = kLeaderNode;
@@ -35,6 +40,7 @@ class HawserFollower : public FollowerSide, private RaftHandler {
     resp_.term = kTerm;
   }
   ~HawserFollower() override {
+    raft_thread_.Stop();
     responses_.Stop();
     node_.Stop();
   }
@@ -67,6 +73,11 @@ class HawserFollower : public FollowerSide, private RaftHandler {
 
  private:
   void OnMessage(NodeId from, GroupId group, const MessageView& message, Lease lease) override {
+    if (!raft_thread_.is_used()) return OnAppend(group, message);
+    raft_thread_.Deliver(from, group, OwnedMessage(message, std::move(lease)));
+  }
+
+  void OnAppend(GroupId group, const MessageView& message) {
     const uint64_t first = groups_.IndexInLog(group, message.index + 1);
     follower_.BeginAppend(first - 1);
     for (const EntryView& entry : message.entries) {
@@ -106,6 +117,7 @@ class HawserFollower : public FollowerSide, private RaftHandler {
   // The indexes of the responses that wait for the end of the turn.
   std::vector<uint64_t> unsynced_;
   SyncThread responses_;
+  RaftThread raft_thread_;
   absl::Notification stop_;
 
   // Must be the last data member, so that its callbacks end before the others are destroyed.

@@ -12,6 +12,7 @@
 #include "absl/time/time.h"
 #include "bench/contestants/hawser.h"
 #include "bench/contestants/hawser_node.h"
+#include "bench/contestants/raft_thread.h"
 #include "bench/replication/group_map.h"
 #include "bench/support/clock.h"
 
@@ -33,6 +34,10 @@ class HawserLeader : public LeaderSide, private RaftHandler {
         is_copied_(int64_t{workload_.entries_per_message()} * workload_.max_entry_bytes() <= 1024),
         entries_(static_cast<size_t>(workload_.entries_per_message())),
         groups_(workload_.groups(), workload_.entries_per_message()),
+        raft_thread_(workload_,
+                     [this](NodeId from, GroupId group, const MessageView& message) {
+                       OnResponse(from, group, message);
+                     }),
         node_(setup, mode, link) {
     for (EntryView& entry : entries_) entry.term = kTerm;
     append_.type = MessageType::kApp;
@@ -47,6 +52,7 @@ class HawserLeader : public LeaderSide, private RaftHandler {
       MutexLock lock(&mu_);
       stopping_ = true;
     }
+    raft_thread_.Stop();
     node_.Stop();
     registration_.reset();
   }
@@ -114,6 +120,11 @@ class HawserLeader : public LeaderSide, private RaftHandler {
   }
 
   void OnMessage(NodeId from, GroupId group, const MessageView& message, Lease lease) override {
+    if (!raft_thread_.is_used()) return OnResponse(from, group, message);
+    raft_thread_.Deliver(from, group, OwnedMessage(message, std::move(lease)));
+  }
+
+  void OnResponse(NodeId from, GroupId group, const MessageView& message) {
     MutexLock lock(&mu_);
     Acknowledge(static_cast<int>(from - FollowerNode(0)), groups_.IndexInLog(group, message.index));
     SendAndNotify();
@@ -194,6 +205,7 @@ class HawserLeader : public LeaderSide, private RaftHandler {
   uint64_t drops_ ABSL_GUARDED_BY(mu_) = 0;
   bool stopping_ ABSL_GUARDED_BY(mu_) = false;
   std::array<int64_t, kWaitReasonCount> waited_us_{};  // The sums of the last TakeWaits.
+  RaftThread raft_thread_;
 
   // Must be the last data member, so that its callbacks end before the others are destroyed.
   HawserNode node_;

@@ -2,23 +2,28 @@
 
 #include <cstdio>
 #include <cstdlib>
+#include <utility>
 
-#include "absl/flags/parse.h"
 #include "absl/flags/usage.h"
 #include "absl/synchronization/mutex.h"
+#include "tools/flags/parse_flags.h"
 
 namespace hawser::bench {
 
 std::vector<std::string> ParseFlagsOrExit(int argc, char** argv, absl::string_view usage) {
   absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
   absl::SetProgramUsageMessage(usage);
-  std::vector<std::string> command(argv, argv + argc);
-  const std::vector<char*> rest = absl::ParseCommandLine(argc, argv);
-  if (rest.size() > 1) {
-    std::fprintf(stderr, "unexpected argument '%s'; see --help\n", rest[1]);
+  absl::StatusOr<std::vector<std::string>> command = ExpandFlagFiles({argv, argv + argc});
+  if (!command.ok()) {
+    std::fprintf(stderr, "ERROR: %s\n", std::string(command.status().message()).c_str());
     std::exit(1);
   }
-  return command;
+  const std::vector<std::string> rest = ParseFlags(*command, /*exit_code=*/1);
+  if (!rest.empty()) {
+    std::fprintf(stderr, "unexpected argument '%s'; see --help\n", rest[0].c_str());
+    std::exit(1);
+  }
+  return *std::move(command);
 }
 
 }  // namespace hawser::bench

@@ -10,8 +10,9 @@
 
 namespace hawser::bench {
 
-// Parses the flags and returns the command line. Prints an error and exits with status 1 if there
-// are arguments that are not flags. `usage` is the first text of --help.
+// Parses the flags and returns the command line, with the content of each --flagfile in its place.
+// Prints an error and exits with status 1 if there are arguments that are not flags. `usage` is the
+// first text of --help.
 //
 // Also turns off the search for lock cycles that Debian's Abseil makes whenever a mutex is locked.
 // gRPC uses Abseil's mutexes, and would be slower than elsewhere.

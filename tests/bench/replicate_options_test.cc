@@ -36,7 +36,7 @@ TEST(ReplicateOptionsTest, DefaultFlagsRunAllContestantsAtThreeDepths) {
   const absl::StatusOr<ReplicateOptions> options =
       ParseReplicateOptions(ReplicateFlags(), kMachine);
   ASSERT_TRUE(options.ok()) << options.status();
-  EXPECT_EQ(options->workloads.size(), 3 * (ContestantsWithoutRecords() - 1));
+  EXPECT_EQ(options->workloads.size(), 3 * (ContestantsWithoutRecords() - 2));
   EXPECT_EQ(options->workloads[0].depth(), 1);
   EXPECT_EQ(options->workloads.back().depth(), 256);
   EXPECT_EQ(options->placement, Placement::kOne);
@@ -182,7 +182,7 @@ TEST(ReplicateOptionsTest, TlsRunsAllContestantsThatSupportItByDefault) {
   const absl::StatusOr<ReplicateOptions> options = ParseReplicateOptions(flags, kMachine);
   ASSERT_TRUE(options.ok()) << options.status();
   EXPECT_TRUE(options->tls);
-  EXPECT_EQ(options->workloads.size(), 3u * 6);
+  EXPECT_EQ(options->workloads.size(), 3u * 7);
   for (const Workload& workload : options->workloads) {
     EXPECT_TRUE(FindContestant(workload.contestant())->can_tls) << workload.contestant();
   }

@@ -87,6 +87,24 @@ class ReplicateTest(unittest.TestCase):
             self.assertGreater(metrics["bytes_per_entry"], payload, name)
             self.assertGreaterEqual(measurement["appended"], measurement["committed"], name)
 
+    def test_rdma_runs_with_tls_and_a_raft_thread(self):
+        card = ("tools/packaging/bin/hawser-card", "run",
+                self.enterContext(tempfile.TemporaryDirectory()))
+        _, results, _ = self.run_to_json(
+            "--contestants=hawser_rdma_thread", "--tls", "--depth=16", "--entry_bytes=256-262144",
+            "--storage=copy", "--entries=200", "--rounds=1", launcher=card)
+        self.assertTrue(results["tls"])
+        self.assertGreaterEqual(results["measurements"][0]["committed"], 200)
+        self.assertEqual(results["summary"][0]["max"]["drops"], 0)
+
+    def test_flagfile_can_have_windows_line_ends_and_trailing_spaces(self):
+        flags = os.path.join(self.enterContext(tempfile.TemporaryDirectory()), "flags")
+        with open(flags, "wb") as file:
+            file.write(b"\xef\xbb\xbf--contestants=tcp \r\n# Short.\r\n--depth=1\t\r\n")
+        _, results, _ = self.run_to_json(f"--flagfile={flags}", "--entries=10", "--rounds=1")
+        self.assertEqual([case["workload"]["contestant"] for case in results["summary"]], ["tcp"])
+        self.check_refused("cannot read", f"--flagfile={flags}.missing")
+
     def test_results_from_the_emulated_card_are_marked(self):
         card = ("tools/packaging/bin/hawser-card", "run",
                 self.enterContext(tempfile.TemporaryDirectory()))
@@ -253,7 +271,7 @@ class ReplicateTest(unittest.TestCase):
         self.check_measurements(results)
         self.assertEqual({case["workload"]["contestant"] for case in results["summary"]},
                          {"tcp", "tcp_poll", "tcp_merged",
-                          "hawser", "hawser_poll", "hawser_merged"})
+                          "hawser", "hawser_poll", "hawser_merged", "hawser_thread"})
         self.assertTrue(results["tls"])
         self.assertEqual(os.listdir(directory), [], "the certificates must be removed")
 
