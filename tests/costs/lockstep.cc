@@ -2,8 +2,8 @@
 //
 //     lockstep VARIANT
 //
-// The variant tls needs a directory for each member, named by its id, with cert.pem, key.pem and
-// ca.pem. The variants card and card_thread need the card in shared memory.
+// The variants tls and card_tls need a directory for each member, named by its id, with cert.pem,
+// key.pem and ca.pem. The variants that begin with card need the card in shared memory.
 
 #include <unistd.h>
 #include <valgrind/callgrind.h>
@@ -34,16 +34,17 @@ std::unique_ptr<Member> MakeMember(const std::string& variant, uint64_t id) {
     options.loop_mode = hawser::LoopMode::kThread;
     options.tuning.rdma_spin_us_max = 0;  // Polling would not end while the clock stands still.
   }
-  if (variant == "tls") {
+  if (variant == "tls" || variant == "card_tls") {
     options.tls_certificate_file = absl::StrCat(id, "/cert.pem");
     options.tls_key_file = absl::StrCat(id, "/key.pem");
     options.tls_ca_file = absl::StrCat(id, "/ca.pem");
-  } else if (variant == "card" || variant == "card_thread") {
+  }
+  if (variant == "card" || variant == "card_thread" || variant == "card_tls") {
     options.link_policy = hawser::LinkPolicy::kRdma;
     options.rdma_listen_address = "192.0.2.1:0";  // Exists only on the card (tools/card/card.h).
-    options.allow_insecure_network = true;
+    options.allow_insecure_network = variant != "card_tls";
   } else {
-    Check(variant == "c++" || options.loop_mode == hawser::LoopMode::kThread,
+    Check(variant == "c++" || variant == "tls" || options.loop_mode == hawser::LoopMode::kThread,
           "unknown variant " + variant);
   }
   return MakeCppMember(options, other_thread ? Sender::kOther : Sender::kLoop);
