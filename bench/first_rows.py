@@ -170,6 +170,18 @@ def commit_time(programs: Path) -> list[Row]:
                      series["hawser_rdma"], series["hawser"])]
 
 
+def default_commit_time(programs: Path) -> list[Row]:
+    card = _card_for_polling(programs)
+    with tempfile.TemporaryDirectory() as directory:
+        series, _ = _replicate(programs, "p50_us", "--contestants=hawser_rdma_thread,hawser_thread",
+                               "--tls", "--entry_bytes=256", "--depth=1", "--placement=split",
+                               "--storage=copy", "--seconds=0.05", "--rounds=7",
+                               variables=(f"HAWSER_CARD={directory}", f"LD_PRELOAD={card}"))
+    return [compared("commit in us, RDMA, defaults, TLS", "Hawser on gRPC",
+                     series["hawser_rdma_thread"], series["hawser_thread"])._replace(
+        note="With the defaults, three members have a Raft thread each. Entries have 256 bytes.")]
+
+
 def raft(clients: int, programs: Path) -> list[Row]:
     card = _card_for_polling(programs)
     own, hawser = (Program(programs, _member(programs), each) for each in ("own", "hawser"))
@@ -316,6 +328,7 @@ def cpu_time(depth: int, programs: Path) -> list[Row]:
 
 
 QUESTIONS = (Question("the commit time on the emulated card", commit_time),
+             Question("the commit time with the defaults", default_commit_time),
              Question("the pause of a fallback", fallback),
              Question("rates on slow links", rates),
              Question("compression on a slow link", compression),

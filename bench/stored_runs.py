@@ -64,6 +64,12 @@ def _transport(short: bool) -> Iterator[Run]:
                          "hawser,tcp --tls --depth=1,256",
                          "hawser,tcp --entry_bytes=4096 --depth=256",
                          "hawser,tcp --entry_bytes=65536 --depth=16")))
+    flags = "--seconds=0.05 " + ("--turns=2 --rounds=1" if short else "--turns=5 --rounds=7")
+    yield Run("defaults", ("first",), 300, (
+        "HAWSER_CARD=$(mktemp -d) LD_PRELOAD=$PROGRAMS/first/libhawser_card.so "
+        "$PROGRAMS/first/replicate --contestants=hawser_rdma_thread,hawser_thread --tls "
+        "--entry_bytes=256,4096,262144 --depth=1,64 --placement=split --storage=copy "
+        f"{flags} --noprogress",))
     yield Run("codec", ("codec",), 300,
               (f"$PROGRAMS/codec --quick --turns={3 if short else 51}",))
 

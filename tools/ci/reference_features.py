@@ -10,6 +10,8 @@ _WORKLOADS = ("64 B, 1 in flight", "64 B, 256 in flight", "TLS, 64 B, 1 in fligh
               "TLS, 64 B, 256 in flight", "4 KiB, 256 in flight", "64 KiB, 16 in flight")
 # The first table has the CPU time of these, from a more precise measurement.
 _IN_FIRST_TABLE = _WORKLOADS[:2]
+_DEFAULT_WORKLOADS = tuple(f"{size}, {depth} in flight" for size in ("256 B", "4 KiB", "256 KiB")
+                           for depth in (1, 64))
 _CODECS = {
     ("hawser", "1"): "Hawser",
     ("hawser", "1000"): "Hawser, if 1,000 groups share the stream",
@@ -60,6 +62,19 @@ def commits(read: Read) -> str:
          "CPU µs per entry: Hawser / TCP", "bytes per entry: Hawser / TCP"),
         (cells(workload, replicated(rows))
          for workload, rows in zip(_WORKLOADS, result.tables, strict=True))) + footer(result)
+
+
+def defaults(read: Read) -> str:
+    def cells(workload: str, rows: dict[str, Row]) -> list[str]:
+        rdma, grpc = rows["hawser_rdma_thread"], rows["hawser_thread"]
+        return [workload, *(f"{rounded(rdma[title])} / {rounded(grpc[title])}"
+                            for title in ("entries/s", "p50 us", "p99", "CPU s/M"))]
+
+    result = load(read, "defaults")
+    return table(
+        ("RDMA / gRPC", "entries/s", "p50 µs", "p99 µs", "CPU µs per entry"),
+        (cells(workload, replicated(rows)) for workload, rows
+         in zip(_DEFAULT_WORKLOADS, result.tables, strict=True))) + footer(result)
 
 
 def added_bytes(read: Read, name: str) -> float:

@@ -67,6 +67,9 @@ def transport(read: Read) -> str:
     return table(("", "Hawser", "baseline"), (
         ["commit on RDMA, two polling nodes",
          *_first(read, "emulated RDMA, polled", "Hawser on gRPC", " µs")],
+        ["commit on RDMA with the defaults: TLS, three members, 256 bytes",
+         *_benchmark(read, "defaults", 0, "p50 us", " µs", "hawser_rdma_thread", "hawser_thread",
+                     "Hawser on gRPC")],
         ["fallback: each Raft's median pause", *_fallback(read)],
         ["codec: bytes of overhead, without framing", f"{ours:g}", f"{etcd:g} (etcd's formats)"],
         ["codec: entries/s at 100 Mbit/s", *_first(read, "on 100 Mbit/s", "etcd's formats")],
