@@ -123,7 +123,7 @@ struct SnapshotCounts {
 };
 
 // What the messages between this node and a peer say about the log of a Raft group. Everything is 0
-// until there was such a message, and again after a connection was lost and replaced.
+// until there was such a message, and again after the peer's process was replaced.
 struct LogStatus {
   GroupId group = 0;
   // The last entry that this node has sent to the peer, and its term.
@@ -175,7 +175,7 @@ struct CompressionCounts {
   uint64_t history_bytes = 0;
 };
 
-// A failure of a link after which messages have continued on another link.
+// A failure of RDMA after which messages have continued on gRPC.
 struct FallbackStatus {
   uint64_t number = 0;  // PeerStatus::fallbacks at that time; 0 if there was no such failure.
   LinkKind link = LinkKind::kNone;  // The link on which messages have continued.
@@ -263,7 +263,7 @@ struct PeerStatus {
   uint64_t outages = 0;    // How often the last link for messages has ended.
   uint64_t switches = 0;   // Moves to another link without losses.
   uint64_t upgrades = 0;   // Switches from gRPC to RDMA.
-  uint64_t fallbacks = 0;  // Failures of a link that another link has replaced.
+  uint64_t fallbacks = 0;  // Failures of RDMA after which messages have continued on gRPC.
   // Received messages that were copied to separate memory, usually because leases use over half of
   // leased_bytes_max.
   uint64_t messages_copied_out = 0;
@@ -303,6 +303,9 @@ struct PeerStatus {
   // True if the last response in the group of `response_waiting_ms` was a rejection.
   bool rejects_appends = false;
   bool rdma_emulated = false;  // True if this node's RDMA device is Hawser's emulated card.
+  // True if the stream should be on RDMA, and uses gRPC. `rdma_text` has the cause. See "When gRPC
+  // is a problem" in docs/failover.md.
+  bool fallen_back = false;
 };
 
 // The state of one endpoint. The counters start when the transport is created.

@@ -297,9 +297,7 @@ void FillStream(const PeerStatus& peer, Stream* stream) {
   stream->set_messages_copied_out(peer.messages_copied_out);
   stream->set_stalled(peer.stalled);
   stream->set_lacks_fast_election(peer.lacks_fast_election);
-  // Without RDMA, or if an operator has chosen gRPC, the state is kOnGrpc.
-  stream->set_fallen_back(peer.state == PeerState::kUp && peer.link == hawser::LinkKind::kGrpc &&
-                          peer.fallbacks > 0 && peer.selector_state != SelectorState::kOnGrpc);
+  stream->set_fallen_back(peer.fallen_back);
   stream->set_entries_acknowledged(peer.entries_acknowledged);
   stream->set_down_ms(peer.down_ms);
   stream->set_silent_ms(peer.silent_ms);
@@ -338,7 +336,8 @@ std::string StateKey(const PeerStatus& peer) {
   }
   absl::StrAppend(&key, peer.ledger.lost_total().messages, " ", peer.connects, " ",
                   peer.disconnects, " ", peer.switches, " ", peer.fallbacks, " ",
-                  DrainStateName(peer.drain), " ", peer.draining_there, " ", peer.stalled);
+                  DrainStateName(peer.drain), " ", peer.draining_there, " ", peer.stalled, " ",
+                  peer.fallen_back);
   return key;
 }
 

@@ -47,7 +47,7 @@ TEST(StreamProtoTest, EveryFieldOfAStreamIsFilled) {
   peer.draining_there = true;
   peer.rdma_text = "no device";
   peer.rdma_paths.push_back({"10.1.0.1", "10.1.0.7:18515", true, "cut", 3});
-  peer.rdma_emulated = true;
+  peer.rdma_emulated = peer.fallen_back = true;
   peer.last_fallback = {1, hawser::LinkKind::kGrpc, 2, 3, 4, "words"};
   peer.link_since_ms = peer.incarnation = peer.receive_epoch = 5;
   peer.ledger.accepted = {9, 90};
@@ -77,8 +77,6 @@ TEST(StreamProtoTest, EveryFieldOfAStreamIsFilled) {
   stream.set_not_member(true);
   stream.set_failures(18);
   stream.mutable_delay()->set_response_us(18);
-  EXPECT_FALSE(stream.fallen_back());
-  stream.set_fallen_back(true);
   ExpectFilled(stream);
   ExpectFilled(stream.last_fallback());
   ExpectFilled(stream.calls());
@@ -164,6 +162,7 @@ TEST(StreamProtoTest, StateKeyChangesWithTheState) {
   expect_change("state", [](PeerStatus* p) { p->state = PeerState::kSettling; });
   expect_change("epoch", [](PeerStatus* p) { ++p->send_epoch; });
   expect_change("pin", [](PeerStatus* p) { p->pinned = hawser::LinkKind::kRdma; });
+  expect_change("fallen back", [](PeerStatus* p) { p->fallen_back = true; });
   expect_change("drain", [](PeerStatus* p) { p->drain = DrainState::kDraining; });
   expect_change("other link", [](PeerStatus* p) { p->links[0].up = true; });
   expect_change("loss", [](PeerStatus* p) { p->ledger.lost[0].messages = 1; });

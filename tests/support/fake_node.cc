@@ -93,6 +93,7 @@ FakeNode::FakeNode(FakeNetwork* network, const Options& options, uint64_t incarn
   node_parts.links = &links_;
   node_parts.grpc = &links_;
   node_parts.rdma = tickets_.get();
+  node_parts.rdma_absent = "the node has no RDMA port";
   node_parts.compressor = compressor_.get();
   node_parts.clock = &clock_;
   node_parts.incarnation = incarnation;

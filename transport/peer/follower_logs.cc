@@ -169,18 +169,24 @@ bool FollowerLogs::IsFull(const SlotTable& slots) const {
 std::vector<LogStatus> FollowerLogs::Describe(absl::Span<const GroupStatus> busiest) const {
   std::vector<LogStatus> logs;
   for (const GroupStatus& group : busiest) {
-    LogStatus log;
+    const auto earlier =
+        std::find_if(remembered_.begin(), remembered_.end(),
+                     [&](const LogStatus& each) { return each.group == group.group; });
+    LogStatus log = earlier == remembered_.end() ? LogStatus() : *earlier;
     log.group = group.group;
-    if (const SlotState* const sent = send_->encoder(Lane::kAppend).StateOf(log.group)) {
+    const SlotState* const sent = send_->encoder(Lane::kAppend).StateOf(log.group);
+    if (sent != nullptr && sent->term != 0) {
       log.sent_term = sent->term;
       log.sent_index = sent->index;
     }
-    log.received_term = ReceivedTerm(log.group);
+    log.received_term = std::max(log.received_term, ReceivedTerm(log.group));
     if (log.sent_term + log.received_term == 0) continue;
-    if (const SlotState* const received = receiver_->decoder(Lane::kAppend).StateOf(log.group)) {
-      log.received_index = received->index;
+    const SlotState* const received = receiver_->decoder(Lane::kAppend).StateOf(log.group);
+    if (received != nullptr && received->term != 0) log.received_index = received->index;
+    const SlotState* const response = responses().StateOf(log.group);
+    if (response != nullptr && (response->index != 0 || response->rejected)) {
+      log.confirmed_index = responses().ConfirmedIndex(log.group);
     }
-    log.confirmed_index = responses().ConfirmedIndex(log.group);
     const Lag* const lag = lags_.Find(log.group);
     log.left = lag != nullptr && lag->left;
     logs.push_back(log);

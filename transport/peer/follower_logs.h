@@ -52,6 +52,12 @@ class FollowerLogs {
   // `*budget`. Returns true if all were compared; the next call then starts again.
   bool Sweep(const GroupLoad& load, LogEnds* ends, size_t* budget);
 
+  // Keeps what Describe knows about the busiest groups. Must be called before an epoch ends,
+  // because the next one begins with empty slots, and an idle Raft does not fill them again.
+  void Remember(const GroupLoad& load) { remembered_ = Describe(load.Busiest()); }
+  // Undoes Remember, because the peer has a new process.
+  void Forget() { remembered_.clear(); }
+
   std::vector<LogStatus> Describe(absl::Span<const GroupStatus> busiest) const;
   // Returns the result of the last complete sweep.
   const OtherLogs& other_logs() const { return other_logs_; }
@@ -107,6 +113,7 @@ class FollowerLogs {
   const FrameReceiver* const receiver_;
   ResponseTimer* const response_timer_;
   GroupTree<Lag> lags_;
+  std::vector<LogStatus> remembered_;
   bool reachable_ = false;
   // The number of appends and heartbeats at the last Prepare, and the time of that call.
   uint64_t leader_messages_ = 0;

@@ -8,19 +8,27 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "base/log_limiter.h"
 #include "transport/link/link_ticket.h"
 #include "transport/link/path_table.h"
 #include "transport/peer/link_set.h"
 #include "transport/peer/stream_epochs.h"
 #include "transport/status.h"
 #include "transport/stream/link_selector.h"
+#include "transport/stream/rdma_expectation.h"
 #include "transport/stream/slow_rdma.h"
 #include "transport/stream/turn.h"
 #include "transport/types.h"
 #include "transport/wire/frame_bodies.h"
 
 namespace hawser {
+
+// Returns a cause that the node `name` has found, as its peer shows it.
+inline std::string ReportedText(absl::string_view name, absl::string_view cause) {
+  return absl::StrCat("node ", name, " reports: ", cause);
+}
 
 // Collects the facts for Select (link_selector.h), measures both links before and while RDMA is
 // used, and remembers the result.
@@ -80,16 +88,17 @@ class LinkChoice {
 
   // --- Making RDMA links ---
 
-  // Sets the addresses at which the peer accepts RDMA connections.
-  void set_remote_addresses(const std::vector<std::string>& addresses) {
-    UpdatePaths(paths_.own(), addresses);
+  // Records that a gRPC link was added, on which the peer has sent `hello`.
+  void OnGrpcAdded(const Hello& hello) {
+    remote_notice_ = {};
+    UpdatePaths(paths_.own(), hello.rdma_addresses);
   }
   // Looks for changes of this node's RDMA addresses, and notifies the peer of them. Records the
   // path on which messages are sent.
   void CheckPaths();
   // Requests a ticket for an RDMA link.
   void RequestTicket();
-  // Handles a control frame about addresses or tickets, which has arrived on `link`. Connects if it
+  // Handles a control frame about RDMA, which has arrived on `link`. Connects if it
   // contains a ticket.
   void OnControl(Session* link, const Control& control);
   // Records that the RDMA link has ended, or could not be made.
@@ -97,9 +106,20 @@ class LinkChoice {
   // Records that the gRPC link has ended, and with it the tickets.
   void OnGrpcGone();
 
-  // Returns why there is no RDMA link.
-  const std::string& rdma_text() const;
   const PathTable& paths() const { return paths_; }
+
+  // --- Reporting. `used` is the link of the stream if that is up, and otherwise kNone. ---
+
+  // Returns true if the stream should be on RDMA, and uses gRPC.
+  bool HasFallenBack(LinkKind used) const { return expectation_.IsUnmet(FactsOf(used)); }
+  // Returns why RDMA is not used, as the node has found it that knows best. The result is not empty
+  // if `fallen_back` is true.
+  std::string Cause(bool fallen_back) const;
+  // Logs a new cause, and notifies the peer of this node's own. Must be called whenever timers run.
+  void Report(LinkKind used);
+  // Returns true if there is an RDMA link, and it has carried a large frame in each direction.
+  bool HasWorkingRdma() const;
+  RdmaExpectation& expectation() { return expectation_; }
 
  private:
   // Adds the present state to `facts`, which describe an event, and chooses.
@@ -128,6 +148,13 @@ class LinkChoice {
   void Connect(const Ticket& ticket);
   void OnRequest(Session* grpc, const TicketRequest& request);
 
+  // link_choice_report.cc
+  bool HasDevice() const { return shared_->rdma != nullptr && !shared_->rdma->addresses().empty(); }
+  RdmaExpectation::Facts FactsOf(LinkKind used) const;
+  // Returns what this node itself knows about why RDMA is not used, or "".
+  std::string OwnCause() const;
+  RdmaNotice OwnNotice(const RdmaExpectation::Facts& facts) const;
+
   const NodeShared* const shared_;
   Turn* const turn_;
   const NodeId peer_;
@@ -147,6 +174,11 @@ class LinkChoice {
   TicketRequest request_;
   bool requested_ = false;  // The response to `request_` has not arrived.
   std::string rdma_text_;
+
+  RdmaExpectation expectation_;
+  RdmaNotice remote_notice_;
+  std::string logged_cause_;  // Empty if none was logged since RDMA was last used.
+  LogLimiter cause_log_;
 };
 
 }  // namespace hawser

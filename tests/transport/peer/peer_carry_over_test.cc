@@ -95,7 +95,7 @@ TEST_F(CarryOverTest, BothNodesShowTheCauseAndThePause) {
   RunFor(40);
   for (const PeerStatus& status : {leader->Describe(2), follower->Describe(1)}) {
     EXPECT_THAT(status.last_fallback.cause, HasSubstr("the card has confirmed nothing for 20 ms"));
-    EXPECT_THAT(status.rdma_text, HasSubstr(status.last_fallback.cause));
+    EXPECT_THAT(status.rdma_text, HasSubstr("the card has confirmed nothing for 20 ms"));
     EXPECT_NEAR(status.last_fallback.pause_us, 23000, 3000);
   }
 }

@@ -147,7 +147,8 @@ TEST_F(PeerStatusTest, ReasonForMissingRdmaIsEmptyWhileRdmaWorks) {
   EXPECT_NE(A().rdma_text, "");
   ASSERT_TRUE(Uses(LinkKind::kRdma));
   EXPECT_EQ(A().rdma_text, "");
-  EXPECT_EQ(b_->Describe(1).rdma_text, "");
+  ASSERT_TRUE(cluster_.RunUntil([&] { return B().link == LinkKind::kRdma; }));
+  EXPECT_EQ(B().rdma_text, "");
 }
 
 // The RDMA link cannot be carried over, so a fallback ends with the start of new epochs.
@@ -189,10 +190,32 @@ TEST_F(FencedFallbackStatusTest, CostOfAFallbackIncludesTheTimeToNoticeIt) {
 TEST_F(FencedFallbackStatusTest, OutageThatBeginsOnRdmaIsNotShownAsFallback) {
   cluster_.network.SetDelay(FakeAddress(2), FakeAddress(1), 10 * kMs);
   cluster_.network.Cut(Rdma(1), Rdma(2));
-  ASSERT_TRUE(cluster_.RunUntil([&] { return A().fallbacks == 1; }));
+  ASSERT_TRUE(cluster_.RunUntil([&] { return A().disconnects == 1; }));
   cluster_.network.Cut(FakeAddress(1), FakeAddress(2));
   ASSERT_TRUE(Uses(LinkKind::kRdma));
-  EXPECT_EQ(A().last_fallback.number, 0u);
+  EXPECT_EQ(A().last_fallback.number + A().fallbacks, 0u);
+}
+
+// An idle Raft does not repeat them, and an admin server reads the status only once a second.
+TEST_F(PeerStatusTest, LogsOutlastASwitchButNotTheProcessOfThePeer) {
+  Append(1);
+  ASSERT_EQ(b_->Send(1, 0, TestMessage(MessageType::kAppResp, 2)), SendResult::kAccepted);
+  cluster_.RunFor(10);
+  const LogStatus before = A().logs.at(0);
+  ASSERT_EQ(before.confirmed_index, 2u);
+  ASSERT_TRUE(a_->PinLink(2, LinkKind::kGrpc).ok() && b_->PinLink(1, LinkKind::kGrpc).ok());
+  cluster_.RunFor(100);
+  ASSERT_EQ(b_->Send(1, 0, TestMessage(MessageType::kHeartbeatResp)), SendResult::kAccepted);
+  cluster_.RunFor(10);
+  EXPECT_EQ(A().logs.at(0).sent_index, before.sent_index);
+  EXPECT_EQ(A().logs.at(0).confirmed_index, 2u);
+  b_->Kill();
+  b_ = cluster_.Add(2);
+  b_->AddPeer(1);
+  b_->Start();
+  cluster_.RunFor(1000);
+  ASSERT_EQ(A().state, PeerState::kUp);
+  EXPECT_TRUE(A().logs.empty());
 }
 
 TEST_F(PeerStatusTest, RejectionIsShownUntilThePeerAcceptsAnAppend) {

@@ -73,11 +73,11 @@ TEST_F(ScriptedEpochsTest, RequestOnBothLinksForUnknownEpochCausesOneFence) {
   RequestFence(grpc_, 7);
   RequestFence(rdma_, 7);
   EXPECT_EQ(rdma_->Count(FrameType::kFence), 1u);
-  EXPECT_EQ(Status().fallbacks, 1u);
+  EXPECT_EQ(Status().fallbacks, 0u) << "no message has used RDMA";
 }
 
 TEST_F(ScriptedEpochsTest, FencesInBothDirectionsCountAsOneFallback) {
-  OpenBoth(LinkKind::kGrpc);
+  OpenBoth(LinkKind::kRdma);
   Fence(grpc_);
   ASSERT_EQ(Status().state, PeerState::kUp);
   RequestFence(grpc_, 1);
@@ -185,7 +185,7 @@ TEST_F(ScriptedEpochsTest, SwitchWithoutStartIsFencedInTime) {
   EXPECT_EQ(rdma_->Count(FrameType::kFence), 0u);
   RunFor(1);
   EXPECT_EQ(rdma_->Count(FrameType::kFence), 1u);
-  EXPECT_EQ(Status().fallbacks, 1u);
+  EXPECT_EQ(Status().state, PeerState::kSettling);
 }
 
 TEST_F(ScriptedEpochsTest, StartWithoutSwitchClosesOldLinkInTime) {

@@ -49,6 +49,14 @@ TEST(FrameBodiesTest, TextsOfControlFramesAreCleaned) {
   EXPECT_EQ(Decoded(EncodeTicketRefusal({1, CloseReason::kNotBuilt, kDirty})).refusal.text, kClean);
 }
 
+TEST(FrameBodiesTest, RdmaNoticeArrivesCleanedAndLimited) {
+  EXPECT_EQ(Decoded(EncodeRdmaNotice({true, false, kDirty})).rdma_notice,
+            (RdmaNotice{true, false, kClean}));
+  EXPECT_EQ(Decoded(EncodeRdmaNotice({false, true, std::string(5000, 'x')})).rdma_notice,
+            (RdmaNotice{false, true, std::string(1024, 'x')}));
+  EXPECT_EQ(Decoded(EncodeRdmaNotice({})).kind, Control::Kind::kRdmaNotice);
+}
+
 TEST(FrameBodiesTest, EveryFieldOfHelloArrives) {
   const Hello sent = {1,  2,  3,  4,  "five", 6,  7,  8,  {"nine:9"}, {"ten:10"}, 11000, 12,
                       13, 14, 15, 16, "17",   18, 19, 20, 21,         22,         23};

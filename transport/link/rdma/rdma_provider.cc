@@ -23,6 +23,14 @@ constexpr int kLooks = 4;
 // How long Shutdown waits for devices.
 constexpr int64_t kJoinNs = 1000 * kMs;
 
+// Logs why a node with rdma_listen_address cannot listen there, unless `before` had that cause.
+void WarnOfAbsence(const Options& options, const RdmaListeners::State& before,
+                   absl::string_view cause) {
+  if (options.rdma_listen_address.empty()) return;
+  if (before.addresses.empty() && before.absence == cause) return;
+  Log(LogLevel::kWarning, absl::StrCat("rdma_listen_address is set, but cannot be used: ", cause));
+}
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<RdmaProvider>> RdmaProvider::Create(const Options& options,
@@ -136,7 +144,10 @@ void RdmaProvider::UpdateListeners(int64_t now_ns) {
     next_update_ns_ = now_ns + kUpdateIntervalNs;
     const uint64_t stamp = verbs_->HostStamp();
     if (std::exchange(host_stamp_, stamp) != stamp) looks_left_ = kLooks;
-    if (stamp == 0 && listening_.descriptor < 0) listening_.absence = kNoRdmaDevice;
+    if (stamp == 0 && listening_.descriptor < 0) {
+      WarnOfAbsence(options_, listening_, kNoRdmaDevice);
+      listening_.absence = kNoRdmaDevice;
+    }
     if (looks_left_ > 0 && !updating_) {
       --looks_left_;
       updating_ = true;
@@ -146,6 +157,7 @@ void RdmaProvider::UpdateListeners(int64_t now_ns) {
             updating_ = false;
             if (!listening.complete) looks_left_ = kLooks;
             const bool watched = listening_.descriptor >= 0;
+            if (listening.addresses.empty()) WarnOfAbsence(options_, listening_, listening.absence);
             listening_ = std::move(listening);
             if (!watched && listening_.descriptor >= 0) WatchConnectionManager();
           });

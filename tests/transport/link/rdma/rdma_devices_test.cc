@@ -129,6 +129,15 @@ TEST_F(RdmaDevicesTest, AbsenceIsExplainedBeforeDevicesAreOpened) {
   EXPECT_EQ(pair_.b.provider->absence(), kNoRdmaDevice);
 }
 
+TEST_F(RdmaDevicesTest, MissingDeviceIsLoggedOnce) {
+  pair_.b.nic->Unplug(kHostB);
+  pair_.Open();
+  RunMs(5000);
+  const std::string line =
+      absl::StrCat("warning rdma_listen_address is set, but cannot be used: ", kNoRdmaDevice);
+  EXPECT_EQ(log_, (Lines{line, "info rdma: accepts connections at 10.0.0.1:7001"}));
+}
+
 TEST_F(RdmaDevicesTest, AddressThatComesAndGoesIsLoggedOncePerChange) {
   pair_.Open();
   RunMs(5000);
@@ -142,6 +151,9 @@ TEST_F(RdmaDevicesTest, AddressThatComesAndGoesIsLoggedOncePerChange) {
     EXPECT_EQ(pair_.a.Listens(), has_address);
     EXPECT_EQ(nic_->counters().ids, has_address ? 1 : 0);
   }
+  ASSERT_EQ(log_.size(), 3u);
+  EXPECT_EQ(log_[1].find("warning rdma_listen_address is set, but cannot be used: "), 0u);
+  log_.erase(log_.begin() + 1);
   EXPECT_EQ(log_, (Lines{"warning rdma: no longer accepts connections at 10.0.0.1:7001",
                          "info rdma: accepts connections at 10.0.0.1:7001"}));
 }

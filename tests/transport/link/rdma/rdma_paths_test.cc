@@ -129,6 +129,9 @@ TEST_F(RdmaPathsTest, RemovedDevicesAreLeftAndUsedAgain) {
       return status.rdma_text.find("this host has no RDMA device") == 0;
     }));
     Load(3000);
+    const PeerStatus other = (node == 1 ? nodes_->b : nodes_->a).Status();
+    EXPECT_NE(other.rdma_text.find(" reports: this host has no RDMA device"), std::string::npos);
+    EXPECT_TRUE(nodes_->a.Status().fallen_back && nodes_->b.Status().fallen_back);
     nic->Plug(RdmaNodes::AddressOn(1, node));
     ASSERT_TRUE(RunUntil([&] { return WireInUse() == 1 && nodes_->OnRdma(); }));
     nic->Plug(RdmaNodes::AddressOn(0, node));

@@ -1,0 +1,117 @@
+// The methods of LinkChoice that report why RDMA is not used, to the operator and to the peer.
+
+#include <string>
+#include <utility>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "base/log.h"
+#include "transport/peer/link_choice.h"
+
+namespace hawser {
+namespace {
+
+// A peer that works sends a keepalive more often.
+constexpr int64_t kRespondsWithinNs = 1000 * kMs;
+
+constexpr absl::string_view kQuarantineText =
+    "the link has failed too often, and waits for rdma_quarantine_ms; the last failure was ";
+
+// Returns true if the peer's cause adds nothing to `own`, which has the form "reason: text".
+bool IsEcho(absl::string_view cause, absl::string_view own) {
+  const size_t colon = own.find(": ");
+  return colon != absl::string_view::npos && absl::EndsWith(cause, own.substr(colon)) &&
+         !absl::StartsWith(cause, kQuarantineText);
+}
+
+}  // namespace
+
+bool LinkChoice::HasWorkingRdma() const {
+  const Session* const rdma = links_->link(LinkKind::kRdma);
+  return rdma != nullptr && rdma->keepalive().HasPong(1);
+}
+
+RdmaExpectation::Facts LinkChoice::FactsOf(LinkKind used) const {
+  RdmaExpectation::Facts facts;
+  facts.now_ns = turn_->now_ns();
+  const Session* const grpc = links_->link(LinkKind::kGrpc);
+  const bool is_carried = used == LinkKind::kRdma && links_->link(LinkKind::kRdma) == nullptr;
+  facts.link = is_carried ? LinkKind::kNone : used;
+  facts.peer_responds = grpc != nullptr && grpc->keepalive().silent_ns() < kRespondsWithinNs;
+  const bool peer_forbids =
+      grpc != nullptr && (grpc->remote_hello().features & kFeatureRdmaOnly) == 0;
+  facts.declined = shared_->rdma_obstacle == LinkReason::kGrpcOnly || peer_forbids ||
+                   pinned_ == LinkKind::kGrpc || remote_notice_.pinned_to_grpc;
+  facts.configured = !turn_->options().rdma_listen_address.empty();
+  facts.has_device = HasDevice();
+  facts.peer_has_device = !paths_.remote().empty();
+  facts.peer_misses_device = remote_notice_.misses_device;
+  facts.link_works = HasWorkingRdma() && selection_.reason != LinkReason::kRdmaFlapping;
+  return facts;
+}
+
+std::string LinkChoice::OwnCause() const {
+  if (shared_->rdma == nullptr) return shared_->rdma_absent;
+  if (!HasDevice()) return shared_->rdma->absence();
+  if (selection_.reason == LinkReason::kRdmaFlapping) {
+    return absl::StrCat(kQuarantineText, rdma_text_);
+  }
+  const bool is_slower = HasWorkingRdma() && selection_.retry_reason == LinkReason::kRdmaSlower;
+  return is_slower ? "the RDMA path works, but has become slower than gRPC" : rdma_text_;
+}
+
+std::string LinkChoice::Cause(bool fallen_back) const {
+  // Only the node with the lower id makes attempts, and each node knows its own device.
+  const bool peer_knows = paths_.remote().empty() || peer_ < turn_->options().node_id;
+  if (HasDevice() && peer_knows && !HasWorkingRdma() && !remote_notice_.cause.empty() &&
+      !IsEcho(remote_notice_.cause, rdma_text_)) {
+    return ReportedText(turn_->NameOf(peer_), remote_notice_.cause);
+  }
+  if (fallen_back && HasDevice() && paths_.remote().empty()) {
+    return absl::StrCat("node ", turn_->NameOf(peer_),
+                        " has no RDMA address any more; its status has the cause");
+  }
+  std::string cause = OwnCause();
+  if (!fallen_back || !cause.empty()) return cause;
+  return absl::StrCat("node ", turn_->NameOf(peer_),
+                      " has made no RDMA link; its status has the cause");
+}
+
+void LinkChoice::Report(LinkKind used) {
+  const RdmaExpectation::Facts facts = FactsOf(used);
+  expectation_.Look(facts);
+  if (facts.link == LinkKind::kRdma && !logged_cause_.empty()) {
+    logged_cause_.clear();
+    cause_log_.Reset();
+  }
+  if (expectation_.IsUnmet(facts)) {
+    std::string cause = Cause(/*fallen_back=*/true);
+    if (cause != logged_cause_ && cause_log_.ShouldLog(cause)) {
+      Log(LogLevel::kWarning,
+          absl::StrCat("peer ", turn_->NameOf(peer_), ": uses gRPC instead of RDMA: ", cause));
+    }
+    logged_cause_ = std::move(cause);
+  }
+  Session* const grpc = links_->link(LinkKind::kGrpc);
+  if (grpc != nullptr) grpc->AnnounceRdmaNotice(OwnNotice(facts));
+}
+
+RdmaNotice LinkChoice::OwnNotice(const RdmaExpectation::Facts& facts) const {
+  RdmaNotice notice;
+  notice.misses_device = expectation_.MissesDevice(facts);
+  // A peer that neither has nor misses RDMA needs no explanation.
+  if (!facts.peer_has_device && !facts.peer_misses_device && !notice.misses_device) return notice;
+  notice.pinned_to_grpc = pinned_ == LinkKind::kGrpc;
+  if (HasWorkingRdma()) return notice;
+  const bool dials = turn_->options().node_id < peer_;
+  const bool has_failed =
+      selection_.delay_ns != 0 || selection_.reason == LinkReason::kRdmaFlapping;
+  if (facts.has_device && notice.pinned_to_grpc) {
+    notice.cause = "the stream is pinned to gRPC";
+  } else if (!facts.has_device || (dials && has_failed)) {
+    notice.cause = OwnCause();
+  }
+  return notice;
+}
+
+}  // namespace hawser
