@@ -55,10 +55,7 @@ void AddProblemsOf(const Node& node, const Stream& stream, absl::Time now,
   if (stream.down_ms() >= kDrainForgottenMs) add(Problem::About::kDrain, DrainText(stream));
   if (stream.stalled()) add(Problem::About::kStream, "acknowledges nothing");
   if (stream.fallen_back()) {
-    // A new RDMA link that is not used yet has no failure of its own.
-    const std::string& cause =
-        IsLinkUp(stream, LINK_RDMA) ? stream.last_fallback().cause() : stream.rdma_text();
-    add(Problem::About::kFallback, absl::StrCat("uses gRPC because RDMA has failed: ", cause));
+    add(Problem::About::kFallback, absl::StrCat("uses gRPC instead of RDMA: ", RdmaCause(stream)));
   }
   for (const Link& link : stream.links()) {
     if (link.up() && ExpiresSoon(link.certificate_expires_s(), now)) {

@@ -32,7 +32,7 @@ struct Problem {
 // - the node has TLS, and accepts plain text as well
 // - the path to a peer loses so many packets that messages are late
 // - this node leads, and its own disk is slow
-// - a stream uses gRPC because RDMA has failed
+// - a stream should be on RDMA, and uses gRPC
 // - a certificate has expired or expires within a week
 // If the application has set the members, other peers have no problems.
 std::vector<Problem> FindProblems(const StreamList& list, absl::Time now);

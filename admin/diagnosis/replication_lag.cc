@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/match.h"
+#include "admin/diagnosis/health.h"
 
 namespace hawser::admin {
 namespace {
@@ -99,14 +100,18 @@ void ReplicationLag::UpdateLog(const TransportStatus& status, GroupId group, Log
       continue;
     }
     if (leads && each != nullptr && each->confirmed_index != 0) {
-      log->followers[peer.node] = each->confirmed_index;
+      log->followers[peer.node] = {each->confirmed_index, /*confirmed=*/true};
     } else if (leads && each != nullptr && GetsSnapshot(status, peer.node)) {
-      log->followers[peer.node] = 0;  // It has lost its log.
+      log->followers[peer.node] = {0, /*confirmed=*/true};  // It has lost its log.
     } else if (peer.state != PeerState::kUp) {
-      log->followers.emplace(peer.node, leads ? log->last() : newest.received_index);
+      log->followers.emplace(peer.node, Position{leads ? log->last() : newest.received_index});
+    } else if (leads && each != nullptr && each->sent_index != 0 && peer.rejects_appends) {
+      log->followers[peer.node] = {};  // Its rejection names no entry that it has.
     } else if (leads && each != nullptr && each->sent_index != 0 && newest.confirmed_index != 0) {
       // Other followers confirm entries. This one lacks at least the last one that it was sent.
-      log->followers.emplace(peer.node, each->sent_index - 1);
+      Position& position =
+          log->followers.emplace(peer.node, Position{each->sent_index}).first->second;
+      if (!position.confirmed) position.index = std::min(position.index, each->sent_index - 1);
     } else if (!leads || UsesNoMessages(peer, each, *log)) {
       log->followers.erase(peer.node);
     }
@@ -115,11 +120,11 @@ void ReplicationLag::UpdateLog(const TransportStatus& status, GroupId group, Log
 
 bool ReplicationLag::UsesNoMessages(const PeerStatus& peer, const LogStatus* seen, const Log& log) {
   // A peer that has received entries may never respond with messages of Raft.
-  if (seen != nullptr) return seen->sent_index != 0 && seen->received_term == 0;
-  // A peer may get the entries that it has missed as calls.
+  if (seen != nullptr && seen->sent_index != 0) return seen->received_term == 0;
   const auto found = log.followers.find(peer.node);
-  const bool lacks_entries = found != log.followers.end() && found->second < log.last();
-  return lacks_entries && peer.since_ms >= kFirstAppendMs;
+  if (found == log.followers.end() || peer.since_ms < kFirstAppendMs) return false;
+  // A peer may get the entries that it has missed as calls, or over the stock transport.
+  return !found->second.confirmed || (seen == nullptr && found->second.index < log.last());
 }
 
 void ReplicationLag::AddEnd(uint64_t index, Log* log) const {
@@ -152,20 +157,21 @@ void ReplicationLag::Fill(const PeerStatus& peer, Behind* behind) const {
   for (const auto& [group, log] : logs_) {
     const auto follower = log.followers.find(peer.node);
     if (!log.leads || follower == log.followers.end()) continue;
-    known = true;
+    const uint64_t index = follower->second.index;
+    known = known || follower->second.confirmed || peer.state != PeerState::kUp;
     const auto missing = std::find_if(log.ends.begin(), log.ends.end(),
-                                      [&](const End& end) { return end.index > follower->second; });
+                                      [index](const End& end) { return end.index > index; });
     if (missing == log.ends.end()) continue;
-    const GroupDistance distance = {group, log.last() - follower->second,
-                                    now_ms_ - missing->time_ms};
+    const GroupDistance distance = {group, log.last() - index, now_ms_ - missing->time_ms};
     behind->set_entries(behind->entries() + distance.entries);
-    behind->set_bytes(behind->bytes() + BytesAfter(follower->second, missing, log));
+    behind->set_bytes(behind->bytes() + BytesAfter(index, missing, log));
     behind->set_age_ms(std::max(behind->age_ms(), distance.age_ms));
     if (distance.IsFurtherThan(furthest)) furthest = distance;
   }
   behind->set_group(furthest.group);
-  behind->set_unknown(!known);
-  if (known || peer.entries_waiting == 0) return;
+  // A lower limit suffices to show that a follower is behind, and never that it is healthy.
+  behind->set_unknown(!known && !IsBehind(*behind));
+  if (known || behind->entries() > 0 || peer.entries_waiting == 0) return;
   // The peer does not respond with messages of Raft.
   const int append = static_cast<int>(hawser::Lane::kAppend);
   behind->set_entries(peer.entries_waiting);

@@ -21,7 +21,8 @@ bool GetsSnapshot(const TransportStatus& status, NodeId peer);
 //
 // The end of the log is the last entry that this node has sent to any follower. The end of a
 // follower's log is the last entry that the follower has confirmed, also after its connection was
-// lost. Each StatusPoller has one instance. Performs no I/O and reads no clock.
+// lost. Without a confirmation, only a lower limit of the distance is known.
+// Each StatusPoller has one instance. Performs no I/O and reads no clock.
 class ReplicationLag {
  public:
   // Must be called with each status of the node, in order. `now_ms` is a monotonic time.
@@ -46,6 +47,11 @@ class ReplicationLag {
     uint64_t entries = 0;
     uint64_t bytes = 0;
   };
+  // The end of a follower's log.
+  struct Position {
+    uint64_t index = 0;
+    bool confirmed = false;  // If false, the follower may have fewer entries.
+  };
   // The log of a group.
   struct Log {
     uint64_t term = 0;  // The highest term in any message.
@@ -53,7 +59,7 @@ class ReplicationLag {
     std::deque<End> ends;  // In ascending order. Empty until this node leads.
     // The last entry of each follower. While this node does not lead, contains only peers that are
     // not connected, with the last entry that this node had when they were lost.
-    absl::flat_hash_map<NodeId, uint64_t> followers;
+    absl::flat_hash_map<NodeId, Position> followers;
 
     uint64_t last() const { return ends.empty() ? 0 : ends.back().index; }
   };

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "absl/algorithm/container.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/strip.h"
@@ -40,7 +41,22 @@ std::string LinksNote(const StreamList& list) {
   return absl::c_any_of(list.streams(), &IsGrpcOnly) ? "without RDMA" : "";
 }
 
+const std::string& RdmaCause(const Stream& stream) {
+  // A node of an earlier version has no text while a new RDMA link is measured.
+  return stream.rdma_text().empty() ? stream.last_fallback().cause() : stream.rdma_text();
+}
+
+bool IsCauseReported(const Stream& stream) {
+  return absl::StartsWith(stream.rdma_text(), "node ") &&
+         absl::StrContains(stream.rdma_text(), " reports: ");
+}
+
 std::string LinkReasonNote(const Stream& stream) {
+  if (stream.fallen_back()) return absl::StrCat("rdma failed: ", RdmaCause(stream));
+  if (stream.link() == LINK_GRPC && IsCauseReported(stream) &&
+      !HasLinkReason(stream, LinkReason::kPinned)) {
+    return stream.rdma_text();
+  }
   // Attempts to connect alternate between these two reasons.
   if (HasLinkReason(stream, LinkReason::kRdmaFailed) ||
       HasLinkReason(stream, LinkReason::kRdmaDialing)) {
@@ -58,7 +74,7 @@ std::string LinkReasonNote(const Stream& stream) {
 std::string LinkNote(const Stream& stream) {
   const bool obvious = IsGrpcOnly(stream) || HasLinkReason(stream, LinkReason::kNoLink) ||
                        HasLinkReason(stream, LinkReason::kRdmaBest);
-  return obvious ? "" : LinkReasonNote(stream);
+  return obvious && !stream.fallen_back() ? "" : LinkReasonNote(stream);
 }
 
 bool IsLinkUp(const Stream& stream, LinkKind kind) {

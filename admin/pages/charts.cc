@@ -6,18 +6,24 @@
 #include "absl/strings/str_cat.h"
 #include "admin/pages/html.h"
 #include "admin/pages/link_chart.h"
-#include "admin/pages/plot.h"
 #include "base/units_text.h"
 
 namespace hawser::admin {
 namespace {
 
-constexpr int64_t kMinuteMs = 60000;
+constexpr int64_t kHourMs = 3600000;
 constexpr int kCount = 1000;
 constexpr int kBytes = 1024;
 
 std::string SizeText(double bytes) { return BytesText(static_cast<uint64_t>(bytes)); }
 
+// A value of a stream over time.
+using Series = double (*)(const StreamSample& sample);
+
+double MessagesPerS(const StreamSample& sample) { return sample.messages_per_s(); }
+double ResponseP99Us(const StreamSample& sample) {
+  return static_cast<double>(sample.response_p99_us());
+}
 double BehindEntries(const StreamSample& sample) {
   return static_cast<double>(sample.behind().entries());
 }
@@ -59,17 +65,6 @@ constexpr HourChart kHourCharts[] = {
     {"Received", &ReceivedPerS, &ByteRateText, kBytes},
 };
 
-// Returns a frame that begins `minutes` ago, or with the first sample if that is later.
-PlotFrame FrameOf(const History& history, int64_t now_ms, int minutes) {
-  PlotFrame frame;
-  frame.from_ms = now_ms - minutes * kMinuteMs;
-  if (!history.samples().empty()) {
-    frame.from_ms = std::max(frame.from_ms, history.samples(0).time_ms());
-  }
-  frame.to_ms = now_ms;
-  return frame;
-}
-
 // The times without a link are gaps, unless `without_link` is true.
 std::vector<PlotPoint> PointsOf(const History& history, uint64_t node, int64_t from_ms,
                                 Series series, bool without_link = false) {
@@ -87,10 +82,17 @@ std::vector<PlotPoint> PointsOf(const History& history, uint64_t node, int64_t f
 
 }  // namespace
 
-double MessagesPerS(const StreamSample& sample) { return sample.messages_per_s(); }
-double ResponseP99Us(const StreamSample& sample) {
-  return static_cast<double>(sample.response_p99_us());
+PlotFrame FrameOf(const History& history, int64_t now_ms, int64_t span_ms) {
+  int64_t first_ms = now_ms;
+  if (!history.samples().empty()) first_ms = history.samples(0).time_ms();
+  if (!history.events().empty()) first_ms = std::min(first_ms, history.events(0).time_ms());
+  PlotFrame frame;
+  frame.from_ms = std::clamp(first_ms, now_ms - span_ms, now_ms - 1);
+  frame.to_ms = now_ms;
+  return frame;
 }
+
+std::string SpanText(const PlotFrame& frame) { return AgeText(frame.to_ms - frame.from_ms); }
 
 StreamSample NewestOf(const History& history, uint64_t node) {
   if (history.samples().empty()) return {};
@@ -100,24 +102,23 @@ StreamSample NewestOf(const History& history, uint64_t node) {
   return {};
 }
 
-std::string PlotCell(const History& history, uint64_t node, int64_t now_ms, const char* label,
-                     Series series) {
-  const PlotFrame frame = FrameOf(history, now_ms, 10);
-  return HtmlCell("", Plot(PointsOf(history, node, frame.from_ms, series), frame, label));
+std::string MessagesPlot(const History& history, uint64_t node, const PlotFrame& frame) {
+  return Plot(PointsOf(history, node, frame.from_ms, &MessagesPerS), frame,
+              absl::StrCat("messages per second in the last ", SpanText(frame)));
 }
 
 std::string HourCard(const History& history, const Stream& stream, int64_t now_ms) {
-  PlotFrame frame = FrameOf(history, now_ms, 60);
+  PlotFrame frame = FrameOf(history, now_ms, kHourMs);
   frame.width = 600;
   frame.height = 72;
-  std::string charts = LinkChart(history, stream, now_ms);
+  std::string charts = LinkChart(history, stream, frame);
   for (const HourChart& chart : kHourCharts) {
     charts +=
         Chart(PointsOf(history, stream.node(), frame.from_ms, chart.series, chart.without_link),
               frame, chart.name, chart.text, chart.base);
   }
-  return absl::StrCat("<section class=card><h2>The last hour</h2><div class=plots>", charts,
-                      "</div></section>\n");
+  return absl::StrCat("<section class=card><h2>The last ", SpanText(frame),
+                      "</h2><div class=plots>", charts, "</div></section>\n");
 }
 
 }  // namespace hawser::admin

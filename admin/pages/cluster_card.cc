@@ -9,9 +9,13 @@
 #include "admin/diagnosis/members.h"
 #include "admin/diagnosis/wording.h"
 #include "admin/pages/html.h"
+#include "base/units_text.h"
 
 namespace hawser::admin {
 namespace {
+
+// A node renews the report that it shares within this time (ReportExchange).
+constexpr int64_t kSharedMs = 3000;
 
 // Returns the part of "host:port" before the port.
 absl::string_view HostOf(absl::string_view address) {
@@ -58,13 +62,16 @@ std::string NodeCell(const Member& member, const StreamList& list) {
   return NameCell("", absl::StrCat("<b>", name, "</b>"), absl::StrJoin(notes, ", "));
 }
 
-std::string RoleCell(const Member& member, const Cluster& cluster) {
+std::string RoleCell(const Member& member, const StreamList& list) {
   std::string figures;
   for (const Figure& figure : member.report().application().figures()) {
     absl::StrAppendFormat(&figures, "%s%s %.10g", figures.empty() ? "" : ", ", figure.name(),
                           figure.value());
   }
-  const std::string text = RoleText(member, cluster);
+  if (!figures.empty() && member.node() != list.node().node()) {
+    absl::StrAppend(&figures, "; up to ", AgeText(member.report().age_ms() + kSharedMs), " old");
+  }
+  const std::string text = RoleText(member, list.cluster());
   const bool follows = Responds(member) && member.has_behind() && !member.behind().unknown();
   return Cell("Role", !text.empty() ? text : follows ? "follower" : kNoValue, figures);
 }
@@ -82,10 +89,10 @@ std::string MemberRow(const Member& member, const StreamList& list) {
   const std::string problem =
       member.problem().empty()
           ? ""
-          : absl::StrCat("<small class=bad>", EscapeHtml(member.problem()), "</small>");
+          : absl::StrCat("<small class=bad>", TextHtml(member.problem()), "</small>");
   return absl::StrCat(
       "<tr>", NodeCell(member, list), "<td class=text data-label=State><div>", StateBadge(member),
-      problem, "</div></td>", RoleCell(member, list.cluster()),
+      problem, "</div></td>", RoleCell(member, list),
       BehindCell(member.has_behind() ? &member.behind() : nullptr, Responds(member)),
       DelayCell(member.delay()), "</tr>\n");
 }
@@ -102,14 +109,14 @@ std::string Banner(const StreamList& list, const std::vector<Problem>& problems)
     if (member.problem().empty()) continue;
     const std::string name =
         member.node() == list.node().node() ? "this node" : absl::StrCat("peer ", NameOf(member));
-    absl::StrAppend(&items, "<li>", EscapeHtml(name), " ", EscapeHtml(member.problem()), "</li>");
+    absl::StrAppend(&items, "<li>", EscapeHtml(name), " ", TextHtml(member.problem()), "</li>");
   }
   // A stream that has fallen back still works.
   bool only_warnings = items.empty();
   for (const Problem& problem : problems) {
     if (IsFound(problem, cluster)) continue;
     if (problem.about != Problem::About::kFallback) only_warnings = false;
-    absl::StrAppend(&items, "<li>", EscapeHtml(problem.text), "</li>");
+    absl::StrAppend(&items, "<li>", TextHtml(problem.text), "</li>");
   }
   const std::string& verdict = cluster.summary();
   if (items.empty() && (!IsCertain(cluster) || !AreVotersLinked(cluster))) {

@@ -1,7 +1,12 @@
 #include "admin/pages/html.h"
 
+#include <vector>
+
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
 #include "absl/time/time.h"
 #include "admin/diagnosis/members.h"
 #include "admin/diagnosis/wording.h"
@@ -18,6 +23,19 @@ constexpr int64_t kBehindMsMin = 500;
 std::string EscapeHtml(absl::string_view text) {
   return absl::StrReplaceAll(
       text, {{"&", "&amp;"}, {"<", "&lt;"}, {">", "&gt;"}, {"\"", "&quot;"}, {"'", "&#39;"}});
+}
+
+std::string TextHtml(absl::string_view text) {
+  std::vector<std::string> words = absl::StrSplit(text, ' ');
+  for (size_t i = 0; i < words.size(); ++i) {
+    std::string& word = words[i];
+    const bool is_command = i + 2 < words.size() && words[i + 1] == "link" &&
+                            (absl::StartsWith(words[i + 2], "show") || words[i + 2] == "add");
+    if (is_command || word.find_first_not_of(",:;", 4) != std::string::npos) continue;
+    if (absl::StartsWith(word, "rdma")) word.replace(0, 4, "RDMA");
+    if (absl::StartsWith(word, "grpc")) word.replace(0, 4, "gRPC");
+  }
+  return EscapeHtml(absl::StrJoin(words, " "));
 }
 
 std::string HtmlCell(absl::string_view label, absl::string_view html) {

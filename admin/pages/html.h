@@ -14,6 +14,10 @@ namespace hawser::admin {
 // Replaces the characters that have a meaning in HTML.
 std::string EscapeHtml(absl::string_view text);
 
+// Like EscapeHtml, for a text of the transport: also spells "RDMA" and "gRPC" as the page does,
+// except in commands, options and file names.
+std::string TextHtml(absl::string_view text);
+
 // Returns a table cell. `label` is the title of the column, which narrow screens show in each row.
 // `small` is a second line in a smaller font, or "".
 std::string Cell(absl::string_view label, absl::string_view text, absl::string_view small = "");

@@ -11,9 +11,6 @@
 namespace hawser::admin {
 namespace {
 
-constexpr int64_t kLinkPlotMs = 600000;
-constexpr int64_t kLinkChartMs = 3600000;
-
 struct LinkPeriod {
   LinkKind link;
   int64_t from_ms;
@@ -53,16 +50,17 @@ std::string PeriodName(const Stream& stream, LinkKind link) {
   return link == LINK_NONE ? "not connected" : LinkName(stream, link);
 }
 
-std::string PeriodsSvg(const Stream& stream, const std::vector<LinkPeriod>& periods) {
+}  // namespace
+
+std::string LinkPlot(const History& history, const Stream& stream, const PlotFrame& frame) {
   // Each link has a row, so that a short period can be drawn wide enough to be seen.
   constexpr double kPercentMin = 0.7;
-  const int64_t from_ms = periods.front().from_ms;
-  const double percent_per_ms = 100 / static_cast<double>(periods.back().to_ms - from_ms);
+  const double percent_per_ms = 100 / static_cast<double>(frame.to_ms - frame.from_ms);
   std::string svg =
       "<svg class=plot viewBox=\"0 0 100 3\" preserveAspectRatio=none role=img aria-label=\"the "
       "link over time\">";
-  for (const LinkPeriod& period : periods) {
-    const double x = static_cast<double>(period.from_ms - from_ms) * percent_per_ms;
+  for (const LinkPeriod& period : LinkPeriods(history, stream, frame.from_ms, frame.to_ms)) {
+    const double x = static_cast<double>(period.from_ms - frame.from_ms) * percent_per_ms;
     const double width = static_cast<double>(period.to_ms - period.from_ms) * percent_per_ms;
     absl::StrAppendFormat(
         &svg, "<rect class=%s x=%.1f y=%d width=%.1f height=1><title>%s, %s to %s</title></rect>",
@@ -73,23 +71,12 @@ std::string PeriodsSvg(const Stream& stream, const std::vector<LinkPeriod>& peri
   return svg + "</svg>";
 }
 
-}  // namespace
-
-std::string LinkPlot(const History& history, const Stream& stream, int64_t now_ms) {
-  return PeriodsSvg(stream, LinkPeriods(history, stream, now_ms - kLinkPlotMs, now_ms));
-}
-
-std::string LinkChart(const History& history, const Stream& stream, int64_t now_ms) {
-  const std::vector<LinkPeriod> periods =
-      LinkPeriods(history, stream, now_ms - kLinkChartMs, now_ms);
-  const int64_t from_ms = periods.front().from_ms;
+std::string LinkChart(const History& history, const Stream& stream, const PlotFrame& frame) {
   return absl::StrCat("<figure id=link><figcaption><span>Link</span><span class=quiet>now ",
                       PeriodName(stream, stream.link()),
                       "</span></figcaption><div class=periods><div "
                       "class=scale><span>RDMA</span><span>gRPC</span><span>down</span></div>",
-                      PeriodsSvg(stream, periods), "</div><div class=times><span>",
-                      ClockText(from_ms), "</span><span>", ClockText((from_ms + now_ms) / 2),
-                      "</span><span>", ClockText(now_ms), " UTC</span></div></figure>");
+                      LinkPlot(history, stream, frame), "</div>", TimeScale(frame), "</figure>");
 }
 
 }  // namespace hawser::admin

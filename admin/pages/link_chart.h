@@ -3,18 +3,18 @@
 
 // Draws which link a stream has used over time.
 
-#include <cstdint>
 #include <string>
 
 #include "admin/admin.pb.h"
+#include "admin/pages/plot.h"
 
 namespace hawser::admin {
 
-// Returns an svg element with the last 10 minutes, in which each link has its color and height.
-std::string LinkPlot(const History& history, const Stream& stream, int64_t now_ms);
+// Returns an svg element with the time of `frame`, in which each link has its color and height.
+std::string LinkPlot(const History& history, const Stream& stream, const PlotFrame& frame);
 
-// Returns a figure element with the last hour, a legend and times.
-std::string LinkChart(const History& history, const Stream& stream, int64_t now_ms);
+// Returns a figure element with the time of `frame`, a legend and times.
+std::string LinkChart(const History& history, const Stream& stream, const PlotFrame& frame);
 
 }  // namespace hawser::admin
 

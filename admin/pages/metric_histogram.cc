@@ -5,9 +5,9 @@
 namespace hawser::admin {
 namespace {
 
-// The shortest and the longest bucket of the histograms: 16 us and 17 s. Each one is twice as long
+// The shortest and the longest bucket of the histograms: 2 us and 17 s. Each one is twice as long
 // as the one before it.
-constexpr int kFirstPower = 4;
+constexpr int kFirstPower = 1;
 constexpr int kLastPower = 24;
 
 }  // namespace

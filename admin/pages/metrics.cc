@@ -141,7 +141,7 @@ constexpr FigureOf<Stream> kStreamFigures[] = {
        emit("rdma", stream.link() == LINK_RDMA ? 1 : 0);
      }},
     {"hawser_stream_fallen_back", kGauge, nullptr,
-     "1 while messages use gRPC because RDMA has failed.",
+     "1 while the stream should be on RDMA, and uses gRPC.",
      [](const Stream& stream, Emit emit) { emit("", stream.fallen_back() ? 1 : 0); }},
     {"hawser_stream_stalled", kGauge, nullptr,
      "1 if frames of the peer arrive, but it has acknowledged nothing for 10 s.",
@@ -164,7 +164,7 @@ constexpr FigureOf<Stream> kStreamFigures[] = {
      "Connections that were lost although neither node had closed them on purpose.",
      [](const Stream& stream, Emit emit) { emit("", D(stream.failures())); }},
     {"hawser_stream_fallbacks_total", kCounter, nullptr,
-     "Failures of a link after which the other kind of link was used.",
+     "Failures of RDMA after which messages have continued on gRPC.",
      [](const Stream& stream, Emit emit) { emit("", D(stream.fallbacks())); }},
     {"hawser_behind_entries", kGauge, nullptr,
      "Entries of the leader's log that the follower does not have, in all Raft groups. "

@@ -86,6 +86,8 @@ figcaption .quiet { display: block; font-size: 12px; }
 .grpc { fill: var(--quiet); }
 .down { fill: var(--bad); }
 .why { display: block; min-width: 140px; overflow-wrap: anywhere; white-space: normal; }
+#streams th, #streams td { padding-right: 0; }
+#streams th:last-child, #streams td:last-child { padding-right: 16px; }
 #link { grid-column: 1 / -1; }
 #link .plot { height: 48px; }
 #link .scale { justify-content: space-around; }
@@ -110,6 +112,7 @@ figcaption .quiet { display: block; font-size: 12px; }
   #events tr { display: flex; flex-wrap: wrap; gap: 0 8px; padding: 8px 16px; }
   #events td { display: block; padding: 0; }
   #events td:first-child { display: flex; flex-basis: 100%; }
+  #streams td { padding-right: 16px; }
   .plot { width: 100%; }
   td > div:has(.plot) { width: 100%; }
   .plots { grid-template-columns: minmax(0, 1fr); }

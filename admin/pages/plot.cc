@@ -4,7 +4,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "absl/time/time.h"
 #include "admin/pages/html.h"
 
 namespace hawser::admin {
@@ -34,18 +33,15 @@ class Scale {
 };
 
 // Returns the smallest number that is not less than `value`, and is 1, 2, 5, 10, ..., 500 times a
-// power of `base`.
+// power of `base`. Half of it is a whole number.
 double RoundUp(double value, int base) {
   double unit = 1;
   while (value > 500 * unit) unit *= base;
   for (const double step : {1, 2, 5, 10, 20, 50, 100, 200}) {
-    if (value <= step * unit) return step * unit;
+    const bool is_odd = unit == 1 && (step == 1 || step == 5);
+    if (value <= step * unit && !is_odd) return step * unit;
   }
   return 500 * unit;
-}
-
-std::string TimeText(int64_t time_ms) {
-  return absl::FormatTime("%H:%M", absl::FromUnixMillis(time_ms), absl::UTCTimeZone());
 }
 
 // Adds a line through the points from `begin` to `end`, and the area below it.
@@ -88,6 +84,12 @@ std::string Plot(const std::vector<PlotPoint>& points, const PlotFrame& frame,
   return absl::StrCat(svg, "</svg>");
 }
 
+std::string TimeScale(const PlotFrame& frame) {
+  return absl::StrCat("<div class=times><span>", ClockText(frame.from_ms), "</span><span>",
+                      ClockText((frame.from_ms + frame.to_ms) / 2), "</span><span>",
+                      ClockText(frame.to_ms), " UTC</span></div>");
+}
+
 std::string Chart(const std::vector<PlotPoint>& points, const PlotFrame& frame,
                   absl::string_view label, ValueText text, int base) {
   double max = 0;
@@ -107,9 +109,7 @@ std::string Chart(const std::vector<PlotPoint>& points, const PlotFrame& frame,
                       "\"><div class=scale><span>", max > 0 ? text(scaled.top) : "",
                       "</span><span>", max > 0 ? text(scaled.top / 2) : "",
                       "</span><span>0</span></div>", Plot(points, scaled, label),
-                      "<output></output></div><div class=times><span>", TimeText(frame.from_ms),
-                      "</span><span>", TimeText((frame.from_ms + frame.to_ms) / 2), "</span><span>",
-                      TimeText(frame.to_ms), " UTC</span></div></figure>");
+                      "<output></output></div>", TimeScale(frame), "</figure>");
 }
 
 }  // namespace hawser::admin

@@ -30,6 +30,9 @@ struct PlotFrame {
 std::string Plot(const std::vector<PlotPoint>& points, const PlotFrame& frame,
                  absl::string_view label);
 
+// Returns the times below a plot of `frame`.
+std::string TimeScale(const PlotFrame& frame);
+
 // Formats a value with its unit.
 using ValueText = std::string (*)(double value);
 

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
@@ -16,9 +17,9 @@
 #include "admin/pages/charts.h"
 #include "admin/pages/cluster_card.h"
 #include "admin/pages/html.h"
-#include "admin/pages/links_card.h"
 #include "admin/pages/metrics.h"
 #include "admin/pages/page_files.h"
+#include "admin/pages/streams_card.h"
 #include "base/json_text.h"
 #include "base/units_text.h"
 
@@ -27,65 +28,6 @@ namespace {
 
 constexpr char kHtml[] = "text/html; charset=utf-8";
 constexpr int kEventsShown = 25;
-
-// The state of a stream, and how long it has lasted.
-struct ShownState {
-  std::string name;
-  std::string age;
-};
-
-ShownState ShownStateOf(const Stream& stream) {
-  const std::string age = absl::StrCat("for ", AgeText(StateAgeMs(stream)));
-  const bool up = stream.state() == "up";
-  // The status does not say when a stall or a drain has begun.
-  const std::string other_age = up ? absl::StrCat("connected ", age) : age;
-  if (stream.stalled()) return {"stalled", other_age};
-  if (up && !Responds(stream)) return {"silent", absl::StrCat("for ", AgeText(stream.silent_ms()))};
-  if (!stream.drain().empty()) return {stream.drain(), other_age};
-  if (stream.draining_there()) return {"drained by the peer", other_age};
-  return {StateWord(stream), age};
-}
-
-std::string LinkCell(const Stream& stream) {
-  std::string note = stream.lacks_fast_election() ? "the peer lacks fast_election" : "";
-  if (const std::string waits = WaitsNote(stream); !waits.empty()) {
-    absl::StrAppend(&note, note.empty() ? "" : "; ", "limited by ", waits);
-  }
-  return Cell("Link", LinkName(stream, stream.link()), note);
-}
-
-std::string StreamRow(const Node& node, const Stream& stream, const History& history,
-                      int64_t now_ms) {
-  const bool has_behind = node.leads() || HasDistance(stream.behind());
-  const StreamSample newest = NewestOf(history, stream.node());
-  const ShownState state = ShownStateOf(stream);
-  return absl::StrCat(
-      "<tr>", PeerCell(stream),
-      HtmlCell("State", absl::StrCat(Badge(Responds(stream) && !stream.stalled(), state.name),
-                                     "<small>", state.age, "</small>")),
-      LinkCell(stream), BehindCell(has_behind ? &stream.behind() : nullptr, Responds(stream)),
-      DelayCell(stream.delay()),
-      PlotCell(history, stream.node(), now_ms, "response p99 in the last 10 minutes",
-               &ResponseP99Us),
-      Cell("Messages", RateText(newest.messages_per_s()), ByteRateText(newest.sent_bytes_per_s())),
-      PlotCell(history, stream.node(), now_ms, "messages per second in the last 10 minutes",
-               &MessagesPerS),
-      Cell("Lost", absl::StrCat(stream.ledger().lost_total().messages())), "</tr>\n");
-}
-
-std::string StreamsCard(const StreamList& list, const History& history, int64_t now_ms) {
-  std::string rows;
-  for (const Stream& stream : list.streams()) {
-    rows += StreamRow(list.node(), stream, history, now_ms);
-  }
-  if (list.streams().empty()) rows = "<tr><td colspan=9>This node has no peers.</td></tr>";
-  return absl::StrCat(
-      "<section class=card><h2>Streams of this node"
-      "</h2><table class=rows id=streams><tr><th><th>State<th>Link<th>Behind"
-      "<th>Response<th><span class=quiet>p99, 10 minutes</span><th>Messages<th>"
-      "<span class=quiet>10 minutes</span><th>Lost</tr>\n",
-      rows, "</table></section>\n");
-}
 
 // Returns the tag for the name of `event`. A stream that has stopped working has a red event of its
 // own.
@@ -110,7 +52,7 @@ std::string EventsCard(const History& history, uint64_t node, int64_t now_ms) {
                     "<small>", AgeText(now_ms - event->last_ms()), " ago</small></td>",
                     NameCell("", EscapeHtml(peer)), "<td>", EventTag(*event),
                     EscapeHtml(event->what()), count, "</span></td><td class=text>",
-                    EscapeHtml(event->why()), "</td></tr>\n");
+                    TextHtml(event->why()), "</td></tr>\n");
   }
   if (rows.empty()) rows = "<tr><td>Nothing has happened in the last hour.</td></tr>";
   return absl::StrCat(
@@ -172,40 +114,37 @@ HttpResponse FrontPage(const StreamList& list, const History& history, absl::Tim
                                          ", ", list.node().cluster_id());
   return Page(
       list.node(), title,
-      absl::StrCat(Banner(list, problems), ClusterCard(list), LinksCard(list, history, now_ms),
-                   StreamsCard(list, history, now_ms), "<div class=columns><div>",
-                   EventsCard(history, 0, now_ms), "</div><div>", TransfersCard(list),
-                   GroupsCard(history), "</div></div>"));
+      absl::StrCat(Banner(list, problems), ClusterCard(list), StreamsCard(list, history, now_ms),
+                   "<div class=columns><div>", EventsCard(history, 0, now_ms), "</div><div>",
+                   TransfersCard(list), GroupsCard(history), "</div></div>"));
 }
 
 std::string LimitRows(const Stream& stream) {
   if (stream.window_bytes() == 0) return "";
   const std::string waits = WaitsNote(stream);
-  return absl::StrCat("<tr><td>Limited by</td>",
-                      Cell("", waits.empty() ? "nothing" : waits, "in the last seconds"),
-                      "</tr><tr><td>Window</td>",
-                      Cell("", BytesText(stream.window_bytes()), stream.window_mode()), "</tr>");
+  return absl::StrCat(
+      "<tr><td>Limited by</td>", Cell("", waits.empty() ? "nothing" : waits, "in the last seconds"),
+      "</tr><tr><td>Window</td>", Cell("", BytesText(stream.window_bytes())), "</tr>");
 }
 
 std::string StateCard(const Stream& stream) {
   const auto reason = [](const std::string& name, const std::string& text) {
     return name.empty() || name == "none" ? kNoValue : absl::StrCat(name, ": ", text);
   };
-  const ShownState state = ShownStateOf(stream);
   std::string rows = absl::StrCat(
-      "<tr><td>State</td>", Cell("", state.name, state.age),
+      "<tr><td>State</td>", StateCell("", stream),
       "</tr><tr><td>Why the last connection ended</td><td class=text>",
-      EscapeHtml(reason(stream.down_reason(), stream.down_text())),
+      TextHtml(reason(stream.down_reason(), stream.down_text())),
       "</td></tr><tr><td>Why there is no connection now</td><td class=text>",
-      EscapeHtml(stream.state() == "up" ? kNoValue
-                                        : reason(stream.state_reason(), stream.state_text())),
+      TextHtml(stream.state() == "up" ? kNoValue
+                                      : reason(stream.state_reason(), stream.state_text())),
       "</td></tr><tr><td>Link</td>", LinkBadgeCell("", stream), "</tr><tr><td>Why this link</td>",
       LinkReasonCell("", stream), "</tr><tr><td>Last fallback</td>", FallbackCell("", stream),
       "</tr>", LimitRows(stream));
-  if (!stream.rdma_text().empty()) {
+  if (!absl::StrContains(LinkReasonNote(stream), stream.rdma_text())) {
     const bool has_rdma = IsLinkUp(stream, LINK_RDMA);
     absl::StrAppend(&rows, "<tr><td>", has_rdma ? "RDMA link" : "Why there is no RDMA link",
-                    "</td><td class=text>", EscapeHtml(stream.rdma_text()), "</td></tr>");
+                    "</td><td class=text>", TextHtml(stream.rdma_text()), "</td></tr>");
   }
   if (stream.lacks_fast_election()) {
     rows +=

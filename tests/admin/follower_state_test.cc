@@ -256,6 +256,31 @@ TEST(ReplicationLagTest, FollowerThatHasNeverRespondedLacksTheEntriesSinceItWasL
   EXPECT_EQ(BehindOf(lag, lost).entries(), 300u);
 }
 
+TEST(ReplicationLagTest, GuessAboutANewVoterEndsWhenItConnects) {
+  Leader leader;
+  PeerStatus& added = leader.status.peers[0];
+  added.logs.clear();
+  added.state = PeerState::kIdle;
+  ReplicationLag lag;
+  lag.Update(leader.status, 0);
+  added.state = PeerState::kUp;
+  added.logs.push_back({kGroup, 0, 0, /*received_term=*/7, 0, 0});
+  lag.Update(leader.status, 1000);
+  EXPECT_TRUE(BehindOf(lag, added).unknown());
+  // It rejects the leader's probe, because its log is empty.
+  leader.log(0) = {kGroup, /*sent_term=*/7, 1000, /*received_term=*/7, 0, 0};
+  added.rejects_appends = true;
+  lag.Update(leader.status, 2000);
+  EXPECT_TRUE(BehindOf(lag, added).unknown());
+  lag.Update(leader.status, 10000);
+  EXPECT_FALSE(BehindOf(lag, added).unknown());
+  EXPECT_EQ(BehindOf(lag, added).entries(), 1000u);
+  leader.log(0).confirmed_index = 1000;
+  lag.Update(leader.status, 11000);
+  EXPECT_FALSE(BehindOf(lag, added).unknown());
+  EXPECT_EQ(BehindOf(lag, added).entries(), 0u);
+}
+
 TEST(ReplicationLagTest, EntriesStayExactDuringALongOutage) {
   Leader leader;
   ReplicationLag lag;

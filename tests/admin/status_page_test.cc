@@ -64,7 +64,7 @@ TEST_F(StatusPageTest, PagesShowSinceWhenAPeerIsSilentOrDown) {
   const auto expect = [this](const std::string& state, const std::string& age) {
     const std::string small = absl::StrCat("<small>for ", age, "</small>");
     EXPECT_TRUE(absl::StrContains(Get("/").body, absl::StrCat(">", state, "</span>", small)));
-    EXPECT_TRUE(absl::StrContains(Get("/peer/2").body, absl::StrCat(">", state, small)));
+    EXPECT_TRUE(absl::StrContains(Get("/peer/2").body, absl::StrCat(">", state, "</span>", small)));
   };
   Stream* const stream = list_.mutable_streams(0);
   stream->set_state_age_ms(90000);
@@ -187,9 +187,45 @@ int Count(const std::string& text, const std::string& part) {
 TEST_F(StatusPageTest, SmallPlotsShowEachOutageOfTheLastTenMinutes) {
   Record(700, 0, [](int ago_s) { return ago_s == 630 || ago_s == 590 || ago_s == 570; });
   const std::string page = Get("/").body;
-  ASSERT_EQ(Count(page, "in the last 10 minutes"), 2);
-  EXPECT_EQ(Count(page, "class=\"gap\""), 2 * 2);
-  EXPECT_EQ(Count(page, "class=\"line\""), 2 * 3);
+  EXPECT_EQ(Count(page, "plots show the last 10m"), 1);
+  EXPECT_EQ(Count(page, "class=\"gap\""), 2);
+  EXPECT_EQ(Count(page, "class=\"line\""), 3);
+}
+
+TEST_F(StatusPageTest, PlotsOfAShortHistoryNameItsSpan) {
+  Record(40, 0, [](int) { return false; });
+  EXPECT_EQ(Count(Get("/").body, "plots show the last 40s"), 1);
+  EXPECT_EQ(Count(Get("/peer/2").body, "<h2>The last 40s</h2>"), 1);
+}
+
+TEST_F(StatusPageTest, ScaleOfSmallValuesHasWholeTicks) {
+  list_.mutable_streams(0)->mutable_behind()->set_entries(1);
+  Record(30, 0, [](int) { return false; });
+  EXPECT_EQ(Count(Get("/peer/2").body, "<span>2</span><span>1</span><span>0</span>"), 1);
+}
+
+TEST_F(StatusPageTest, FiguresOfOtherNodesHaveTheirAge) {
+  for (const uint64_t node : {1, 2}) {
+    Member* const member = list_.mutable_cluster()->add_members();
+    member->set_node(node);
+    member->mutable_report()->set_age_ms(node == 1 ? 0 : 1500);
+    Figure* const figure = member->mutable_report()->mutable_application()->add_figures();
+    figure->set_name("applied");
+    figure->set_value(node == 1 ? 571 : 458);
+  }
+  EXPECT_EQ(Count(Get("/").body, ">applied 571<"), 1);
+  EXPECT_EQ(Count(Get("/").body, ">applied 458; up to 4s old<"), 1);
+}
+
+TEST_F(StatusPageTest, LinksHaveOneSpellingExceptInCommandsAndJson) {
+  Stream* const stream = list_.mutable_streams(0);
+  stream->set_link_reason(LinkReasonText(LinkReason::kRdmaSlower));
+  EXPECT_EQ(Count(Get("/").body, "RDMA is slower than gRPC"), 1);
+  EXPECT_EQ(Count(Get("/streams.json").body, "rdma is slower than grpc"), 1);
+  stream->set_fallen_back(true);
+  stream->set_rdma_text("set rdma_listen_address, or: rdma link add rxe0");
+  EXPECT_EQ(Count(Get("/").body, "RDMA failed: " + stream->rdma_text()), 1);
+  EXPECT_EQ(Get("/health").body, "peer 2 uses gRPC instead of RDMA: " + stream->rdma_text() + "\n");
 }
 
 TEST_F(StatusPageTest, ChartsOfAPeerBeginAnHourAgo) {

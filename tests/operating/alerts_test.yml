@@ -57,6 +57,10 @@ tests:
   - interval: 5s
     input_series:
       - {series: 'hawser_stream_fallen_back{instance="a", peer="2"}', values: '0 0 1x11 0x10'}
+      # Node 4 is no member.
+      - {series: 'hawser_member_info{instance="b", node="1", name="1"}', values: '1x20'}
+      - {series: 'hawser_stream_up{instance="b", peer="4"}', values: '1x20'}
+      - {series: 'hawser_stream_fallen_back{instance="b", peer="4"}', values: '1x20'}
     alert_rule_test:
       - {eval_time: 15s, alertname: HawserRdmaLost, exp_alerts: []}
       - eval_time: 30s

@@ -21,9 +21,9 @@ DEMO = ["tools/kv_demo/run_demo.py", "tools/kv_demo/kv", "--card=tools/packaging
 # The page replaces its content, so one script reads all that belongs together.
 READ_PAGE = """return {
     banner: document.querySelector('#health').className,
-    rows: [...document.querySelectorAll('#links tr')].slice(1).map(row => row.innerText)}"""
+    rows: [...document.querySelectorAll('#streams tr')].slice(1).map(row => row.innerText)}"""
 COST = r"paused [\d.]+ \w+, lost 0 message"
-CODEC = r"[1-9][\d.]* %\s+of .*\s[1-9]\d* % less than protobuf"
+CODEC = r"[1-9][\d.]* % predicted.*\s[1-9]\d* % less than protobuf"
 
 
 class DemoTest(unittest.TestCase):
@@ -50,7 +50,7 @@ class DemoTest(unittest.TestCase):
         try:
             wait_until(f"the state {state}", is_shown)
         finally:
-            print(state, browser.text("#health"), browser.text("#links"), sep="\n")
+            print(state, browser.text("#health"), browser.text("#streams"), sep="\n")
         if SCREENSHOTS:
             browser.screenshot(f"demo_{state}")
 
@@ -78,8 +78,9 @@ class DemoTest(unittest.TestCase):
 
         self.await_page(browser, "rdma", "good", rf"RDMA \(emulated\)\s+for \d.*{CODEC}")
         subprocess.run(cut, shell=True, check=True)
-        self.await_page(browser, "fallback", "warn", rf"gRPC\s+for \d.*rdma failed: \w.*{COST}")
-        self.assertNotRegex(browser.text("body"), r"event \d+, status|failed: connecting")
+        self.await_page(browser, "fallback", "warn", rf"gRPC\s+for \d.*RDMA failed: \w.*{COST}")
+        self.assertNotRegex(browser.text("body"),
+                            r"event \d+, status|failed: connecting|\b(rdma|grpc)\b")
         subprocess.run(restore, shell=True, check=True)
         self.await_page(browser, "restored", "good", rf"RDMA \(emulated\)\s+for \d.*{COST}")
 

@@ -1,7 +1,9 @@
 #include "tools/hawserctl/cluster_text.h"
 
 #include <algorithm>
+#include <map>
 #include <set>
+#include <utility>
 
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
@@ -22,7 +24,6 @@ namespace {
 bool IsNews(uint64_t node, const admin::Problem& problem, const admin::Cluster& cluster) {
   switch (problem.about) {
     case admin::Problem::About::kStream:
-    case admin::Problem::About::kFallback:
       return true;
     case admin::Problem::About::kMember:
       // A node that has lost its connections reports all others.
@@ -166,6 +167,29 @@ void AddNews(uint64_t first, const NodeResponse& response, absl::Time now,
   }
 }
 
+// Adds one finding for each pair of nodes of which at least one has fallen back.
+void AddFallbacks(const Responses& responses, admin::Cluster* cluster) {
+  std::map<std::pair<uint64_t, uint64_t>, std::string> findings;
+  for (const auto& [node, response] : responses) {
+    for (const admin::Stream& stream : response.list.streams()) {
+      if (!stream.fallen_back() || stream.not_member()) continue;
+      const std::string own = admin::NameOf(response.list.node());
+      const std::string peer = admin::NameOf(stream);
+      const bool is_lower = node < stream.node();
+      // The node with the lower id comes first. Only it knows the cause in an earlier version.
+      findings.emplace(
+          std::pair(std::min(node, stream.node()), std::max(node, stream.node())),
+          absl::StrCat(
+              "Nodes ", is_lower ? own : peer, " and ", is_lower ? peer : own,
+              " use gRPC instead of RDMA; ",
+              admin::IsCauseReported(stream) ? "" : absl::StrCat("node ", own, " reports: "),
+              admin::RdmaCause(stream), "."));
+    }
+  }
+  for (const auto& [pair, finding] : findings) cluster->add_findings(finding);
+  if (!findings.empty()) cluster->set_healthy(false);
+}
+
 }  // namespace
 
 admin::Cluster JudgeCluster(uint64_t first, Responses responses, absl::Time now) {
@@ -180,6 +204,7 @@ admin::Cluster JudgeCluster(uint64_t first, Responses responses, absl::Time now)
   admin::Cluster cluster = admin::ClusterOf(list, ReportsOf(list, responses), now);
   if (source == 0) CheckForUnknownLeader(list, &cluster);
   for (const auto& [node, response] : responses) AddNews(first, response, now, &cluster);
+  AddFallbacks(responses, &cluster);
   return cluster;
 }
 

@@ -25,7 +25,7 @@ constexpr Command kCommands[] = {
      "with their number.\n",
      &RunEvents},
     {"health", "", "reports the problems of the node; exits with 1 if there are any",
-     "A peer that is not connected or slow, a stream that uses gRPC because RDMA has failed,\n"
+     "A peer that is not connected or slow, a stream that should be on RDMA and uses gRPC,\n"
      "and a certificate that expires within a week are problems. Those that only other nodes\n"
      "can see are printed to stderr, and do not change the exit code.\n",
      &RunHealth},

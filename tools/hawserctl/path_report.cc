@@ -155,6 +155,10 @@ class PathExamination {
       if (stream_.rdma_text().empty()) return Add(kOk, "RDMA is used", "");
       return Add(kNote, absl::StrCat("RDMA is used, but ", stream_.rdma_text()), "");
     }
+    if (stream_.fallen_back()) {
+      return Add(kBad, absl::StrCat("gRPC is used instead of RDMA: ", admin::RdmaCause(stream_)),
+                 "hawserctl doctor    # on both machines");
+    }
     if (IsWithoutRdma(*report_)) return Add(kOk, "gRPC is used", "");
     const std::string& reason = stream_.link_reason();
     std::string text = absl::StrCat("gRPC is used: ", reason);

@@ -394,7 +394,7 @@ std::string StreamText(const admin::Stream& stream) {
 
 std::string ChangeText(const admin::Stream& stream) {
   std::string link = UsedLinkText(stream);
-  if (!admin::IsGrpcOnly(stream)) {
+  if (!admin::IsGrpcOnly(stream) || stream.fallen_back()) {
     absl::StrAppend(&link, "  ", stream.link_state(), ": ", stream.link_reason());
   }
   return absl::StrCat("node ", admin::NameOf(stream), "  ", link, WishText(stream), "  ",

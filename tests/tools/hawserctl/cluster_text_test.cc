@@ -277,13 +277,22 @@ TEST(ClusterTextTest, DrainOfOtherNodeHasCommandThatEndsIt) {
       "ends this.");
 }
 
-TEST(ClusterTextTest, ProblemOfOtherNodeIsFound) {
+TEST(ClusterTextTest, EachPairThatHasFallenBackHasOneFinding) {
   Responses responses = ThreeNodes(0);
-  responses[2].list.mutable_streams(1)->set_fallen_back(true);
+  const auto fall_back = [&](uint64_t node, int index, const char* text) {
+    responses[node].list.mutable_streams(index)->set_fallen_back(true);
+    responses[node].list.mutable_streams(index)->set_rdma_text(text);
+  };
+  fall_back(2, 1, "node 3 reports: no device");
+  fall_back(3, 1, "no device");
+  fall_back(3, 0, "no device");
   const admin::Cluster cluster = JudgeCluster(1, responses, kNow);
   EXPECT_FALSE(cluster.healthy());
-  EXPECT_TRUE(absl::StartsWith(cluster.findings(1), "Node 2: peer 3 uses gRPC"))
-      << cluster.findings(1);
+  ASSERT_EQ(cluster.findings_size(), 3);
+  EXPECT_EQ(cluster.findings(1),
+            "Nodes 1 and 3 use gRPC instead of RDMA; node 3 reports: no device.");
+  EXPECT_EQ(cluster.findings(2),
+            "Nodes 2 and 3 use gRPC instead of RDMA; node 3 reports: no device.");
 }
 
 }  // namespace

@@ -1,7 +1,8 @@
-#ifndef HAWSER_ADMIN_PAGES_LINKS_CARD_H_
-#define HAWSER_ADMIN_PAGES_LINKS_CARD_H_
+#ifndef HAWSER_ADMIN_PAGES_STREAMS_CARD_H_
+#define HAWSER_ADMIN_PAGES_STREAMS_CARD_H_
 
-// Shows which link each stream uses, what its last fallback has cost, and what the codec saves.
+// Shows the state of each stream, its link, its traffic, its last fallback, and what the codec
+// saves.
 
 #include <cstdint>
 #include <string>
@@ -12,13 +13,14 @@
 namespace hawser::admin {
 
 // Returns the card of the front page.
-std::string LinksCard(const StreamList& list, const History& history, int64_t now_ms);
+std::string StreamsCard(const StreamList& list, const History& history, int64_t now_ms);
 
 // Return the cells that the page of a stream has as well. For `label`, see Cell.
+std::string StateCell(absl::string_view label, const Stream& stream);
 std::string LinkBadgeCell(absl::string_view label, const Stream& stream);
 std::string LinkReasonCell(absl::string_view label, const Stream& stream);
 std::string FallbackCell(absl::string_view label, const Stream& stream);
 
 }  // namespace hawser::admin
 
-#endif  // HAWSER_ADMIN_PAGES_LINKS_CARD_H_
+#endif  // HAWSER_ADMIN_PAGES_STREAMS_CARD_H_
