@@ -90,7 +90,7 @@ groups:
           summary: "{{ $labels.instance }} has been draining {{ $value }} of its streams for 10 minutes"
           runbook_url: https://example.com/hawser/runbook.md#hawserdrainforgotten
       - alert: HawserRdmaLost
-        expr: hawser_stream_fallen_back == 1
+        expr: hawser_stream_fallen_back == 1 unless on (instance, peer) hawser:peer_not_member
         for: 10s
         labels: {severity: warning}
         annotations:
