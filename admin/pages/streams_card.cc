@@ -1,7 +1,5 @@
 #include "admin/pages/streams_card.h"
 
-#include <cstdlib>
-
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "admin/diagnosis/health.h"
@@ -78,10 +76,13 @@ std::string CodecCell(const Stream& stream) {
   const int64_t saved = stream.sent().bytes_saved() + stream.received().bytes_saved();
   if (raftpb == 0) return Cell("Codec", kNoValue);
   const double share = static_cast<double>(saved) / static_cast<double>(raftpb);
-  return HtmlCell("Codec", absl::StrFormat("%s<small>%s%s saved</small><small>%.0f %% less than "
-                                           "protobuf</small>",
-                                           PredictedText(stream), saved < 0 ? "-" : "",
-                                           BytesText(std::abs(saved)), 100 * share));
+  if (saved < 0) {
+    return Cell("Codec", PredictedText(stream),
+                absl::StrFormat("%.0f %% more than protobuf", -100 * share));
+  }
+  return HtmlCell(
+      "Codec", absl::StrFormat("%s<small>%s saved</small><small>%.0f %% less than protobuf</small>",
+                               PredictedText(stream), BytesText(saved), 100 * share));
 }
 
 std::string StreamRow(const Stream& stream, const History& history, const PlotFrame& frame) {
