@@ -23,8 +23,9 @@
 #include "hawser/transport/content_io.h"
 #include "hawser/transport/transport.h"
 
-// Converts a protobuf class with the field names of etcd's raftpb. Fields that are not named here
-// do not arrive, so add any that your Raft has. struct_fields.h converts a plain struct.
+// Converts a protobuf class with the field names and the numbers of the types in etcd's raftpb.
+// Fields that are not named here do not arrive, so add any that your Raft has. struct_fields.h
+// converts a plain struct.
 template <typename Message>
 struct ProtobufFields {
   // Returns a view of `message` without its snapshot. The view refers to `entries`.
@@ -103,7 +104,7 @@ class RaftNetwork : private hawser::RaftHandler {
     std::function<void(Message)> step;
     std::function<void(NodeId)> report_unreachable;
     std::function<void(NodeId, bool succeeded)> report_snapshot;
-    std::function<void()> on_removed;  // This node has left the cluster, and should shut down.
+    std::function<void()> on_removed;  // This node has left the cluster. The transport has stopped.
     // Optional, for a Raft with an event loop: must make its thread call Deliver, and not block.
     // Runs on any thread, until the network is destroyed.
     std::function<void()> wake = nullptr;
@@ -181,7 +182,10 @@ class RaftNetwork : private hawser::RaftHandler {
           absl::StrCat("the Raft is too slow, so its queue has dropped ", inbox.dropped,
                        " messages (overflows so far: ", overflows_, ")")));
     }
-    if (inbox.removed) raft_.on_removed();
+    if (!inbox.removed) return;
+    // A leader's last messages tell the others of its removal. Until then, they count its vote.
+    transport_->Stop(absl::Seconds(5));
+    raft_.on_removed();
   }
 
  private:

@@ -286,6 +286,21 @@ TEST(RaftNetworkTest, AllFieldsOfProtobufMessagesArrive) {
   }
 }
 
+// Of two members, the other one cannot elect itself without the commit index of the removal.
+TEST(RaftNetworkTest, LastMessagesOfALeaderThatRemovesItselfArrive) {
+  constexpr size_t kCount = 20;
+  auto leader = std::make_unique<Recorder<Message>>(OptionsOf(1));
+  Recorder<Message> follower(OptionsOf(2));
+  Connect(&leader->network, 1, &follower.network, 2);
+  Message append = MessageFor(2, Message::APPEND);
+  append.add_entries()->set_data(Numbered(100000));
+  for (size_t i = 0; i < kCount; ++i) leader->network.Send(append);
+  leader->network.RemoveMember(1);
+  leader->network.Deliver();
+  leader.reset();
+  EXPECT_TRUE(follower.AwaitMessages(kCount));
+}
+
 struct PlainMessage {
   struct Entry {
     uint8_t type;
