@@ -210,17 +210,18 @@ class ExamplesTest(unittest.TestCase):
     def test_other_protobuf_is_named_unless_the_project_allows_it(self) -> None:
         other = self.protobuf_of_project(3014000)
         conflict = r"(?s)Hawser uses protobuf 3\.21.* found protobuf 3\.14\.0.*a part of"
-        with self.assertRaisesRegex(AssertionError, conflict):
-            self.configure("afterwards", other)
+        self.assertRegex(self.configure("afterwards", other), conflict)
         # Hawser has no version 99, so only the second call finds it.
-        with self.assertRaisesRegex(AssertionError, conflict):
-            self.configure("before", other, "find_package(hawser REQUIRED)", version="99 QUIET")
-        self.configure("allowed", "set(HAWSER_ALLOW_OTHER_PROTOBUF ON)", other)
+        self.assertRegex(self.configure("before", other, "find_package(hawser REQUIRED)",
+                                        version="99 QUIET"), conflict)
+        self.assertNotIn("Hawser uses protobuf",
+                         self.configure("allowed", "set(HAWSER_ALLOW_OTHER_PROTOBUF ON)", other))
 
     def test_protobuf_with_the_same_library_is_accepted(self) -> None:
-        again = "find_package(hawser REQUIRED)"
-        self.configure("same", "find_package(Protobuf REQUIRED)", again)
-        self.configure("patch", self.protobuf_of_project(3021001), again)
+        for name, protobuf in (("same", "find_package(Protobuf REQUIRED)"),
+                               ("patch", self.protobuf_of_project(3021001))):
+            self.assertNotIn("Hawser uses protobuf",
+                             self.configure(name, protobuf, "find_package(hawser REQUIRED)"))
 
     def test_hello_ends_if_connecting_is_slow(self):
         objects = [self.compile(CXX, os.path.join(EXAMPLES, "hello.cc"), "hawser")]

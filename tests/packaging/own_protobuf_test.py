@@ -83,9 +83,9 @@ class OwnProtobufTest(ProjectTest):
         installed.install(f"{self.scratch}/prefix")
         finds_hawser = f"find_package(hawser REQUIRED PATHS {self.scratch}/prefix)"
         for lines in ((FINDS_PROTOBUF, finds_hawser), (finds_hawser, FINDS_PROTOBUF)):
-            with self.subTest(lines[0]), self.assertRaisesRegex(
-                    AssertionError, r"(?s)Hawser uses protobuf 3\.21.* found protobuf \d.*a part"):
-                self.configure(*lines)
+            with self.subTest(lines[0]):
+                self.assertRegex(self.configure(*lines),
+                                 r"(?s)Hawser uses protobuf 3\.21.* found protobuf \d.*a part")
 
     def test_subproject_leaves_out_the_grpc_of_the_system(self) -> None:
         # The compiler of conda-forge does not search Debian's directory for libraries.

@@ -181,15 +181,15 @@ class OldLibrariesTest(ProjectTest):
                 "include/xxhash.h": "#define XXH_VERSION_MAJOR 0\n#define XXH_VERSION_MINOR 7\n"
                                     "#define XXH_VERSION_RELEASE 3\n"})
 
-    def test_project_that_finds_another_protobuf_after_hawser_is_stopped(self) -> None:
+    def test_project_that_finds_another_protobuf_after_hawser_is_warned(self) -> None:
         header = Path(self.directory, "google/protobuf/stubs/common.h")
         header.parent.mkdir(parents=True)
         header.write_text("#define GOOGLE_PROTOBUF_VERSION 3014000\n", encoding="utf-8")
         Path(self.directory, "CMakeLists.txt").write_text(
             f"cmake_minimum_required(VERSION 3.18)\nproject(late CXX)\nadd_subdirectory({ROOT} h)\n"
             f"set(Protobuf_INCLUDE_DIRS {self.directory})\n", encoding="utf-8")
-        with self.assertRaisesRegex(AssertionError, "(?s)protobuf 3.14.0.*before you add Hawser"):
-            run("cmake", "-S", ".", "-B", "build", "-DHAWSER_ADMIN=OFF", cwd=self.directory)
+        output = run("cmake", "-S", ".", "-B", "build", "-DHAWSER_ADMIN=OFF", cwd=self.directory)
+        self.assertRegex(output, "(?s)protobuf 3.14.0.*before you add Hawser")
 
     def test_untested_library_is_accepted(self) -> None:
         files = {"lib/pkgconfig/libnghttp2.pc": "Name: nghttp2\nDescription: old\nVersion: 1.40\n"}

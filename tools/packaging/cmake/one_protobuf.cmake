@@ -53,44 +53,32 @@ function(hawser_other_protobuf variable version)
   set(${variable} "${found}" PARENT_SCOPE)
 endfunction()
 
-function(_hawser_describe_conflict variable version remedy)
+# It is no error, because the project may link the two versions into different programs.
+function(_hawser_warn_of_conflict version remedy)
   hawser_other_protobuf(other "${version}")
-  set(${variable} "" PARENT_SCOPE)
   if(other)
     # CMake does not wrap a line that begins with a space.
-    set(${variable} " Hawser uses protobuf ${version}, but this project has found protobuf ${other}.
+    message(WARNING " Hawser uses protobuf ${version}, but this project has found protobuf ${other}.
  A program with both crashes.
  ${remedy}
  See \"A project with its own protobuf\" in Hawser's packaging.md.
- If no program links both, set HAWSER_ALLOW_OTHER_PROTOBUF=ON." PARENT_SCOPE)
+ If no program links both, set HAWSER_ALLOW_OTHER_PROTOBUF=ON.")
   endif()
 endfunction()
 
-function(_hawser_report_conflict version remedy)
-  _hawser_describe_conflict(text "${version}" "${remedy}")
-  if(text)
-    message(SEND_ERROR "${text}")
-  endif()
-endfunction()
-
-# hawser_check_protobuf_later(DIRECTORY VERSION REMEDY): fails the configuration if DIRECTORY has
-# found another protobuf at its end. Needs CMake 3.19.
-function(hawser_check_protobuf_later directory version remedy)
-  if(CMAKE_VERSION VERSION_GREATER_EQUAL 3.19)
-    cmake_language(EVAL CODE "cmake_language(DEFER DIRECTORY [[${directory}]]
-      CALL _hawser_report_conflict [[${version}]] [[${remedy}]])")
-  endif()
-endfunction()
-
-# hawser_check_installed_protobuf(VARIABLE VERSION): sets VARIABLE to an error text if the project
-# has found another protobuf than VERSION so far. Otherwise sets it to "", and checks again later.
-function(hawser_check_installed_protobuf variable version)
-  set(remedy "Instead of this installation, build Hawser as a part of the project, with its protobuf.")
-  _hawser_describe_conflict(text "${version}" "${remedy}")
-  if(text)
-    set(text "\n${text}")
+# hawser_check_protobuf(DIRECTORY VERSION REMEDY): warns if DIRECTORY has found another protobuf
+# than VERSION at its end, or before CMake 3.19, so far.
+function(hawser_check_protobuf directory version remedy)
+  if(CMAKE_VERSION VERSION_LESS 3.19)
+    _hawser_warn_of_conflict("${version}" "${remedy}")
   else()
-    hawser_check_protobuf_later("${CMAKE_CURRENT_SOURCE_DIR}" "${version}" "${remedy}")
+    cmake_language(EVAL CODE "cmake_language(DEFER DIRECTORY [[${directory}]]
+      CALL _hawser_warn_of_conflict [[${version}]] [[${remedy}]])")
   endif()
-  set(${variable} "${text}" PARENT_SCOPE)
+endfunction()
+
+# hawser_check_installed_protobuf(VERSION): does that for an installation that uses VERSION.
+function(hawser_check_installed_protobuf version)
+  hawser_check_protobuf("${CMAKE_CURRENT_SOURCE_DIR}" "${version}"
+    "Instead of this installation, build Hawser as a part of the project, with its protobuf.")
 endfunction()

@@ -34,7 +34,7 @@ endif()
 
 hawser_protobuf_of(hawser_protobuf protobuf::libprotobuf)
 if(NOT hawser_is_top_level)
-  hawser_check_protobuf_later("${CMAKE_SOURCE_DIR}" "${hawser_protobuf}"
+  hawser_check_protobuf("${CMAKE_SOURCE_DIR}" "${hawser_protobuf}"
     "Find the protobuf of the project before you add Hawser, in a new build directory.")
 endif()
 
