@@ -73,6 +73,10 @@ inline std::string SmallerLinkText(uint32_t slots, uint32_t wanted) {
                       "locked memory (ulimit -l)");
 }
 
+// The LinkTickets::absence of a node that does not know yet whether it has an address.
+inline constexpr char kDevicesAreBeingOpened[] =
+    "the RDMA devices of this host are still being opened";
+
 // Creates and uses tickets. Implemented by providers whose links are opened with tickets. Loop
 // thread only.
 class LinkTickets {

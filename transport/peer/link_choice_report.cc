@@ -13,6 +13,8 @@ namespace {
 
 // A peer that works sends a keepalive more often.
 constexpr int64_t kRespondsWithinNs = 1000 * kMs;
+// A busy host can need many seconds to open its devices. After this time, a driver hangs.
+constexpr int64_t kOpeningNsMax = 60000 * kMs;
 
 constexpr absl::string_view kQuarantineText =
     "the link has failed too often, and waits for rdma_quarantine_ms; the last failure was ";
@@ -42,7 +44,10 @@ RdmaExpectation::Facts LinkChoice::FactsOf(LinkKind used) const {
       grpc != nullptr && (grpc->remote_hello().features & kFeatureRdmaOnly) == 0;
   facts.declined = shared_->rdma_obstacle == LinkReason::kGrpcOnly || peer_forbids ||
                    pinned_ == LinkKind::kGrpc || remote_notice_.pinned_to_grpc;
-  facts.configured = !turn_->options().rdma_listen_address.empty();
+  const bool is_starting = shared_->rdma != nullptr && !HasDevice() &&
+                           shared_->rdma->absence() == kDevicesAreBeingOpened &&
+                           facts.now_ns - selection_.since_ns < kOpeningNsMax;
+  facts.configured = !turn_->options().rdma_listen_address.empty() && !is_starting;
   facts.has_device = HasDevice();
   facts.peer_has_device = !paths_.remote().empty();
   facts.peer_misses_device = remote_notice_.misses_device;

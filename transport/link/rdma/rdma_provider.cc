@@ -52,7 +52,7 @@ RdmaProvider::RdmaProvider(const Options& options, Verbs* verbs, Poller* poller)
           std::make_unique<DeviceCalls>(verbs->StartThread(), [poller] { poller->Wake(); })),
       host_memory_(connector_->host_memory()),
       book_(options.tuning.rdma_ticket_ms) {
-  listening_.absence = "the RDMA devices of this host are still being opened";
+  listening_.absence = kDevicesAreBeingOpened;
 }
 
 RdmaProvider::~RdmaProvider() { Shutdown(); }
