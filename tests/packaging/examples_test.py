@@ -217,6 +217,14 @@ class ExamplesTest(unittest.TestCase):
         self.assertNotIn("Hawser uses protobuf",
                          self.configure("allowed", "set(HAWSER_ALLOW_OTHER_PROTOBUF ON)", other))
 
+    def test_only_a_program_that_links_both_versions_of_protobuf_is_an_error(self) -> None:
+        head = (self.protobuf_of_project(3014000), 'file(WRITE main.cc "int main() {}")',
+                "add_executable(a main.cc)", "add_executable(b main.cc)",
+                "target_link_libraries(a hawser::admin)")
+        self.configure("apart", *head, "target_link_libraries(b protobuf::libprotobuf)")
+        with self.assertRaisesRegex(AssertionError, "(?s)a part of.*PROTOBUF_VERSION"):
+            self.configure("together", *head, "target_link_libraries(a protobuf::libprotobuf)")
+
     def test_protobuf_with_the_same_library_is_accepted(self) -> None:
         for name, protobuf in (("same", "find_package(Protobuf REQUIRED)"),
                                ("patch", self.protobuf_of_project(3021001))):

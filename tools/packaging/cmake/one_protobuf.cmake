@@ -53,7 +53,22 @@ function(hawser_other_protobuf variable version)
   set(${variable} "${found}" PARENT_SCOPE)
 endfunction()
 
-# It is no error, because the project may link the two versions into different programs.
+# Records that the targets need this version. CMake refuses a program with two such versions.
+function(_hawser_require_protobuf version)
+  foreach(target IN LISTS ARGN)
+    if(NOT TARGET ${target})
+      continue()
+    endif()
+    get_target_property(aliased ${target} ALIASED_TARGET)
+    if(aliased)
+      set(target ${aliased})
+    endif()
+    set_property(TARGET ${target} APPEND PROPERTY COMPATIBLE_INTERFACE_STRING PROTOBUF_VERSION)
+    set_property(TARGET ${target} PROPERTY INTERFACE_PROTOBUF_VERSION ${version})
+  endforeach()
+endfunction()
+
+# Only a program that links both is an error, because the project may use them in different ones.
 function(_hawser_warn_of_conflict version remedy)
   hawser_other_protobuf(other "${version}")
   if(other)
@@ -63,6 +78,8 @@ function(_hawser_warn_of_conflict version remedy)
  ${remedy}
  See \"A project with its own protobuf\" in Hawser's packaging.md.
  If no program links both, set HAWSER_ALLOW_OTHER_PROTOBUF=ON.")
+    _hawser_require_protobuf(${version} hawser::hawser hawser::hawser_static hawser::c hawser::raft)
+    _hawser_require_protobuf(${other} protobuf::libprotobuf protobuf::libprotobuf-lite libprotobuf)
   endif()
 endfunction()
 
