@@ -233,13 +233,15 @@ SendResult Node::Send(NodeId node, GroupId group, const MessageView& message, Ho
 
 ABSL_ATTRIBUTE_COLD void Node::CheckPrediction(const MessageView& message) {
   constexpr uint64_t kContextsInARowMax = 100;  // A rare context costs little.
+  constexpr uint64_t kLargeBytes = 4096;        // So does that of a large append.
   if (message.type != MessageType::kApp || warned_of_prediction_) return;
   const bool has_context = message.context.data() != nullptr;
   if (!has_context) contexts_in_a_row_ = 0;
   const char* cause = nullptr;
   if (has_context && message.context.empty()) {
     cause = "a view of an empty string counts as a context; set context only if it has bytes";
-  } else if (has_context && ++contexts_in_a_row_ >= kContextsInARowMax) {
+  } else if (has_context && PayloadBytes(message) < kLargeBytes &&
+             ++contexts_in_a_row_ >= kContextsInARowMax) {
     cause = "each of them has a context; leave it out if you can";
   } else if (message.snapshot != nullptr) {
     cause = "they point to a snapshot; set that field only in a MsgSnap";

@@ -78,6 +78,17 @@ TEST_F(PredictionCheckTest, ContextWithBytesIsNamedOnlyIfAllAppendsHaveOne) {
   EXPECT_THAT(warnings_, ElementsAre(HasSubstr("each of them has a context")));
 }
 
+// The adapter for hashicorp/raft gives large appends a context.
+TEST_F(PredictionCheckTest, ContextOfLargeAppendsIsNotNamed) {
+  const std::string data(32 << 10, 'x');
+  EntryView entry;
+  entry.data = data;
+  MessageView append = With("7");
+  append.entries = {&entry, 1};
+  Send(append, 200);
+  EXPECT_THAT(warnings_, IsEmpty());
+}
+
 TEST_F(PredictionCheckTest, SnapshotOfAnAppendIsNamed) {
   const SnapshotView snapshot;
   MessageView append = With({});
