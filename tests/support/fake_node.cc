@@ -75,11 +75,11 @@ FakeNode::FakeNode(FakeNetwork* network, const Options& options, uint64_t incarn
       clock_(this, parts.clock_percent),
       poll_every_ns_(parts.poll_every_ns),
       grpc_(network, parts.address.empty() ? FakeAddress(options.node_id) : parts.address),
-      rdma_(parts.rdma_ports > 0
+      rdma_(parts.rdma_ports > 0 || parts.opens_devices
                 ? std::make_unique<FakeProvider>(
                       network, absl::StrCat(grpc_.listen_address(), "/rdma"), LinkKind::kRdma)
                 : nullptr),
-      tickets_(parts.rdma_ports > 0
+      tickets_(rdma_ != nullptr
                    ? std::make_unique<FakeTickets>(network, rdma_.get(), parts.rdma_ports,
                                                    options.tuning.rdma_ticket_ms)
                    : nullptr),

@@ -100,6 +100,7 @@ struct FakeNodeParts {
   std::string address;  // If empty, FakeAddress of the node.
   // The number of RDMA ports. RDMA links use the address of the node followed by "/rdma".
   int rdma_ports = 0;
+  bool opens_devices = false;  // True if the node, which has no ports, never finishes to open them.
   RaftHandler* handler = nullptr;  // If nullptr, the OneThreadRaft of the node.
   PlantedBug planted_bug = PlantedBug::kNone;
   uint32_t counters_start = 0;  // See NodeParts.

@@ -46,7 +46,7 @@ class FakeTickets final : public LinkTickets {
   FakeProvider* const provider_;
   const uint32_t ttl_ms_;
   const std::vector<std::string> addresses_;
-  const std::string absence_;
+  const std::string absence_ = addresses_.empty() ? kDevicesAreBeingOpened : "";
   uint32_t last_request_ = 0;
   uint64_t last_ticket_ = 0;
   std::map<NodeId, Issued> issued_;  // The key is the node that may connect.

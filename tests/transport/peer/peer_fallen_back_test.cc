@@ -25,6 +25,7 @@ struct Machine {
   bool has_card = true;
   bool names_address = true;
   LinkPolicy policy = LinkPolicy::kAuto;
+  bool opens_devices = false;
 };
 constexpr Machine kMerelyCard = {true, false};
 constexpr Machine kMissingCard = {false, true};
@@ -43,6 +44,7 @@ class FallenBackTest : public testing::Test {
     };
     FakeNodeParts parts;
     parts.rdma_ports = machine.has_card ? 1 : 0;
+    parts.opens_devices = machine.opens_devices;
     nodes_[id] = cluster_.Add(options, parts);
     nodes_[id]->AddPeer(3 - id);
     nodes_[id]->Start();
@@ -114,6 +116,15 @@ TEST_F(FallenBackTest, PathThatNeverWorkedAlarmsOnlyNodesThatNameAnAddress) {
   EXPECT_THAT(Alarms(), ElementsAre(2));
   EXPECT_THAT(logs_[1], IsEmpty());
   EXPECT_EQ(At(2).rdma_text, "node 1 reports: " + At(1).rdma_text);
+}
+
+TEST_F(FallenBackTest, NodeMayNeedAMinuteToOpenItsDevices) {
+  Machine starting = kMissingCard;
+  starting.opens_devices = true;
+  StartBoth(starting);
+  EXPECT_FALSE(AlarmsWithin(50000));
+  EXPECT_TRUE(AlarmsWithin(20000));
+  EXPECT_THAT(At(1).rdma_text, HasSubstr("still being opened"));
 }
 
 TEST_F(FallenBackTest, DroppedPacketsAreNamedByBothNodes) {
