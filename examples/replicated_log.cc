@@ -6,8 +6,9 @@
 //   ./replicated_log 1 127.0.0.1 127.0.0.2 127.0.0.3    # Start 2 and 3 in other terminals.
 //   hawserctl --flagfile=hawserctl.conf cluster
 //
-// Restart a follower, and it catches up. Nodes that have RDMA cards use them. Unlike a Raft, this
-// program has no elections and no disk, so a restart of the leader begins a new log.
+// Restart a follower, and it catches up. Nodes whose addresses are those of RDMA cards use them.
+// Unlike a Raft, this program has no elections and no disk, so a restart of the leader begins a new
+// log.
 //
 // Without a card, start each node on the emulated one. Then watch the fallback to gRPC and back:
 //
@@ -242,7 +243,8 @@ int main(int argc, char** argv) {
   options.node_id = id;
   options.cluster_id = "log";
   options.listen_address = words[id] + ":7001";
-  options.rdma_listen_address = "0.0.0.0:0";  // All RDMA cards, if there are any.
+  // A real card is found at listen_address. With this option, /health fails if RDMA is missing.
+  if (std::getenv("HAWSER_CARD") != nullptr) options.rdma_listen_address = "192.0.2.1:0";
   options.merge_runs = true;  // Is safe, because a response confirms all entries up to its index.
   admin.listen_address = words[id] + ":7101";
   admin.http_address = words[id] + ":7201";
