@@ -127,6 +127,17 @@ TEST_F(FallenBackTest, NodeMayNeedAMinuteToOpenItsDevices) {
   EXPECT_THAT(At(1).rdma_text, HasSubstr("still being opened"));
 }
 
+TEST_F(FallenBackTest, RestartsWithALinkThatWasNeverFasterRaiseNoAlarm) {
+  SlowDownRdma(20);
+  StartBoth();
+  for (const bool orderly : {true, false}) {
+    cluster_.RunFor(90000);  // The delay between attempts reaches its maximum.
+    if (orderly) nodes_[2]->Stop();
+    Start(2);
+    EXPECT_FALSE(AlarmsWithin(kSettledMs));
+  }
+}
+
 TEST_F(FallenBackTest, DroppedPacketsAreNamedByBothNodes) {
   SlowDownRdma(60000);
   StartBoth();
