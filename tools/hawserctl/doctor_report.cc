@@ -71,7 +71,8 @@ class Examination {
     if (!probe_.ok() && FirstBad(report_) == nullptr) {
       report_.findings.push_back(ProblemOf(probe_.status()));
     }
-    LockedMemory();
+    // The emulated card locks no memory.
+    if (bound_.empty() || !bound_.front().emulated) LockedMemory();
     report_.rdma = !bound_.empty() && FirstBad(report_) == nullptr;
     return report_;
   }
