@@ -208,8 +208,9 @@ inline int RequestNotify(ibv_cq* queue, bool solicited_only) {
 
 // The explanation if the host has no RDMA device.
 inline constexpr char kNoRdmaDevice[] =
-    "this host has no RDMA device (/sys/class/infiniband is empty); soft-RoCE provides one without "
-    "an RDMA NIC: rdma link add rxe0 type rxe netdev INTERFACE";
+    "this host has no RDMA device (/sys/class/infiniband is empty); check the card and its driver "
+    "with "
+    "hawserctl doctor, or add a software device: rdma link add rxe0 type rxe netdev INTERFACE";
 
 // Loads libibverbs and librdmacm on the first call. Returns Unavailable, with a remedy in the text,
 // if the libraries are missing.

@@ -36,6 +36,8 @@ TEST(RdmaProbeTest, PathThatDropsLargePacketsCarriesMessagesOnlyAfterRepair) {
   EXPECT_EQ(nodes.b.raft.messages, sent);
   EXPECT_EQ(nodes.a.raft.outages, 0u);
   for (const RdmaNode* node : {&nodes.a, &nodes.b}) {
+    const std::string text = node->Status().rdma_text;
+    EXPECT_EQ(text.find("small frames"), text.rfind("small frames")) << text;
     EXPECT_EQ(node->Status().switches, 0u);
     EXPECT_EQ(node->Status().link, LinkKind::kGrpc);
   }
