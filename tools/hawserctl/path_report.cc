@@ -166,7 +166,9 @@ class PathExamination {
         std::begin(kReasons), std::end(kReasons),
         [&](const ReasonAdvice& each) { return reason == LinkReasonText(each.reason); });
     if (known == std::end(kReasons)) return Add(kNote, text, "");
-    if (!stream_.rdma_text().empty() && known->kind == absl::string_view(kBad)) {
+    const bool has_cause =
+        known->kind == absl::string_view(kBad) || known->reason == LinkReason::kNoRdmaThere;
+    if (has_cause && !stream_.rdma_text().empty()) {
       absl::StrAppend(&text, " (", stream_.rdma_text(), ")");
     }
     Add(known->kind, text,

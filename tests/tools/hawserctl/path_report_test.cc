@@ -86,6 +86,9 @@ TEST(PathReportTest, ReasonsForGrpcHaveAdvice) {
   ExpectFinding(OnGrpc(LinkReason::kNoRdmaThere, ""),
                 "  note  node 1 to node 2: gRPC is used: the peer offers no rdma\n",
                 "hawserctl doctor    # on the machine of node 2\n");
+  ExpectFinding(OnGrpc(LinkReason::kNoRdmaThere, "node 2 reports: link_policy is grpc"),
+                "the peer offers no rdma (node 2 reports: link_policy is grpc)\n",
+                "hawserctl doctor    # on the machine of node 2\n");
   ExpectFinding(OnGrpc(LinkReason::kPinned, ""), "  note  node 1 to node 2: gRPC is used: pinned\n",
                 "hawserctl release 2    # with the admin server of node 1\n");
   ExpectFinding(OnGrpc(LinkReason::kRdmaFailed, "link_error: no response to a frame"),
