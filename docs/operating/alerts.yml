@@ -98,7 +98,7 @@ groups:
             {{ $labels.instance }} sends to node
             {{ with printf "hawser_member_info{instance=%q, node=%q}" $labels.instance $labels.peer | query -}}
             {{ first . | label "name" }}{{ else }}{{ $labels.peer }}{{ end }}
-            over gRPC, because RDMA has failed
+            over gRPC instead of RDMA
           runbook_url: https://example.com/hawser/runbook.md#hawserrdmalost
       # Messages to a node that is stopped, drained or not started yet are lost too, but nothing is wrong.
       - alert: HawserMessagesLost

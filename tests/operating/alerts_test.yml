@@ -68,7 +68,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: a, peer: 2}
             exp_annotations:
-              summary: "a sends to node 2 over gRPC, because RDMA has failed"
+              summary: "a sends to node 2 over gRPC instead of RDMA"
               runbook_url: https://example.com/hawser/runbook.md#hawserrdmalost
       - {eval_time: 90s, alertname: HawserRdmaLost, exp_alerts: []}
   # Summaries have the names of members. Node 4 was removed, and is still a peer.
