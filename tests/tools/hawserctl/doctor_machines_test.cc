@@ -46,8 +46,9 @@ Report Explain(const HostFacts& facts) {
 // Returns the first bad finding, or an empty text if the facts show no problem.
 std::string WhyNot(const HostFacts& facts) {
   for (const Finding& finding : Explain(facts).findings) {
-    if (finding.kind == Finding::Kind::kBad)
+    if (finding.kind == Finding::Kind::kBad) {
       return finding.text == kUnexplained ? "" : finding.text;
+    }
   }
   return "nothing is bad";
 }
