@@ -201,7 +201,7 @@ class ExamplesTest(unittest.TestCase):
     def protobuf_of_project(self, number: int) -> str:
         """Returns the commands of a project that builds this version of protobuf itself."""
         directory = os.path.join(self.scratch, f"protobuf_{number}")
-        os.makedirs(f"{directory}/google/protobuf/stubs")
+        os.makedirs(f"{directory}/google/protobuf/stubs", exist_ok=True)
         with open(f"{directory}/google/protobuf/stubs/common.h", "w", encoding="utf-8") as file:
             file.write(f"#define GOOGLE_PROTOBUF_VERSION {number}\n")
         return ("add_library(own INTERFACE)\nadd_library(protobuf::libprotobuf ALIAS own)\n"
