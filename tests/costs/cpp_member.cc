@@ -1,3 +1,6 @@
+#include <unistd.h>
+
+#include <string>
 #include <vector>
 
 #include "hawser/transport/transport.h"
@@ -24,9 +27,9 @@ class CppMember : public Member, private hawser::RaftHandler {
   std::string address() override { return transport_->listen_address(); }
 
   void Connect(uint64_t peer, const std::string& address) override {
-    std::vector<std::string> addresses;
-    if (!address.empty()) addresses.push_back(address);
-    Check(transport_->AddPeer(peer, addresses).ok(), "AddPeer");
+    Check(transport_->AddPeer(peer, {}).ok(), "AddPeer");
+    while (!has_opened_devices_) LookAtDevices();
+    if (!address.empty()) Check(transport_->UpdatePeer(peer, {address}).ok(), "UpdatePeer");
   }
 
   void Turn(bool counted) override {
@@ -41,6 +44,16 @@ class CppMember : public Member, private hawser::RaftHandler {
   }
 
  private:
+  // A member that connects before it has opened its devices announces them with a later timer. The
+  // other link would carry keepalives meanwhile, which shift its completions and so its counts.
+  void LookAtDevices() {
+    usleep(1000);
+    if (options_.loop_mode == hawser::LoopMode::kPoll) transport_->Poll(absl::InfinitePast());
+    const std::vector<hawser::PeerStatus> peers = transport_->Describe().peers;
+    has_opened_devices_ =
+        !peers.empty() && peers[0].rdma_text.find("being opened") == std::string::npos;
+  }
+
   // Returns true if an append was due.
   bool SendAppendsFromThisThread(bool counted) {
     const Counting counting(counted);
@@ -91,6 +104,7 @@ class CppMember : public Member, private hawser::RaftHandler {
 
   const hawser::Options options_;
   const Sender sender_;
+  bool has_opened_devices_ = options_.link_policy != hawser::LinkPolicy::kRdma;
   LoopGate gate_;
   std::unique_ptr<hawser::Transport> transport_;
   hawser::MessageView out_;
