@@ -35,7 +35,7 @@ class OptimizedBuild(Build):
 
 def main() -> None:
     rafts = sys.argv[2:] or list(contests.RAFTS)
-    if len(sys.argv) < 2 or not set(rafts) <= set(contests.RAFTS):
+    if len(sys.argv) < 2 or sys.argv[1].startswith("-") or not set(rafts) <= set(contests.RAFTS):
         sys.exit(f"{__doc__}\nRafts: {' '.join(contests.RAFTS)}")
     toolchains.ETCD_BUILD_FLAGS = ("-ldflags=-w",)  # The tests turn inlining off.
     build = OptimizedBuild(ROOT, Path(sys.argv[1]).absolute())
