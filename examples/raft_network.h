@@ -159,6 +159,7 @@ class RaftNetwork : private hawser::RaftHandler {
   }
 
   // Passes everything that has arrived to the Raft. If there is nothing, waits up to `patience`.
+  // If this member has been removed, also waits up to 5 s until its last messages have arrived.
   void Deliver(std::chrono::nanoseconds patience = {}) {
     std::unique_lock<std::mutex> lock(mutex_);
     if (patience.count() > 0) arrived_.wait_for(lock, patience, [this] { return has_work_; });
