@@ -175,10 +175,10 @@ def default_commit_time(programs: Path) -> list[Row]:
     with tempfile.TemporaryDirectory() as directory:
         series, _ = _replicate(programs, "p50_us", "--contestants=hawser_rdma_thread,hawser_thread",
                                "--tls", "--entry_bytes=256", "--depth=1", "--placement=split",
-                               "--storage=copy", "--seconds=0.05", "--rounds=7",
+                               "--storage=copy", "--seconds=0.05", "--rounds=5", "--turns=5",
                                variables=(f"HAWSER_CARD={directory}", f"LD_PRELOAD={card}"))
     return [compared("commit in us, RDMA, defaults, TLS", "Hawser on gRPC",
-                     series["hawser_rdma_thread"], series["hawser_thread"])._replace(
+                     series["hawser_rdma_thread"], series["hawser_thread"], per_start=5)._replace(
         note="With the defaults, three members have a Raft thread each. Entries have 256 bytes.")]
 
 

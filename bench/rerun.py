@@ -34,6 +34,8 @@ BUILD_LIMIT_S = 3600
 CLEANUP_S = 10
 # The processes of the last run or build can need a moment to end.
 LOOKS_FOR_QUIET = 4
+# What a benchmark prints if other programs have disturbed it.
+BUSY_WARNING = "the times are not reliable"
 
 
 def say(text: str) -> None:
@@ -101,9 +103,11 @@ def kept_part(run: Run, output: str) -> str:
 def measure(run: Run, short: bool) -> bool:
     """Replaces the file of a run. Returns false and leaves it unchanged if the run fails."""
     is_busy = all(origin.machine_is_busy() for _ in range(LOOKS_FOR_QUIET))
-    text = kept_part(run, run_script("\n".join(run.commands), run.limit_s) or "")
-    if not stored_results.tables_in(text):
+    output = run_script("\n".join(run.commands), run.limit_s) or ""
+    text = kept_part(run, output)
+    if len(stored_results.tables_in(text)) < run.tables_min:
         return False
+    is_busy = is_busy or BUSY_WARNING in output
     caveats = ["on a busy machine"] * is_busy + ["in a short form"] * short
     head = [*(f"command: {command}" for command in (*origin.exports(), *run.commands)),
             f"date: {datetime.date.today()}", f"version: {origin.version()}",

@@ -40,6 +40,7 @@ class Run(NamedTuple):
     limit_s: int
     commands: tuple[str, ...]  # Lines of one script. Each of them must succeed.
     keeps_text: bool = False  # Otherwise, only the tables of the output are stored.
+    tables_min: int = 1  # A run that prints fewer has failed.
 
 
 def _driver(program: str, raft: str) -> str:
@@ -64,12 +65,14 @@ def _transport(short: bool) -> Iterator[Run]:
                          "hawser,tcp --tls --depth=1,256",
                          "hawser,tcp --entry_bytes=4096 --depth=256",
                          "hawser,tcp --entry_bytes=65536 --depth=16")))
-    flags = "--seconds=0.05 " + ("--turns=2 --rounds=1" if short else "--turns=5 --rounds=7")
-    yield Run("defaults", ("first",), 300, (
+    # A turn omits the entries that commit after its end, so it must last many times their latency.
+    yield Run("defaults", ("first",), 300, tuple(
         "HAWSER_CARD=$(mktemp -d) LD_PRELOAD=$PROGRAMS/first/libhawser_card.so "
         "$PROGRAMS/first/replicate --contestants=hawser_rdma_thread,hawser_thread --tls "
-        "--entry_bytes=256,4096,262144 --depth=1,64 --placement=split --storage=copy "
-        f"{flags} --noprogress",))
+        f"--depth=1,64 --placement=split --storage=copy {workload} --rounds={1 if short else 7} "
+        "--noprogress"
+        for workload in ("--entry_bytes=256,4096 --seconds=0.05 --turns=5",
+                         "--entry_bytes=262144 --seconds=1")))
     yield Run("codec", ("codec",), 300,
               (f"$PROGRAMS/codec --quick --turns={3 if short else 51}",))
 
@@ -134,10 +137,11 @@ def _draws(raft: str, short: bool) -> Run:
     """Returns a run with the draws of each release, and then some with new seeds."""
     same, new = (("--draws=1 --repeats=1",) * 2 if short
                  else ("--draws=10 --jobs=2", "--draws=5 --jobs=2"))
-    # The exit code 1 reports a loss, which is a result too.
+    # The exit code 1 reports a loss, which is a result too. A crash has that code, but no table.
     return Run(f"draws_{raft}", (raft,), 1800,
                tuple(f"{_driver('compare.py', raft)} {flags} || test $? = 1"
-                     for flags in (f"--seed={_SEEDS[raft]} {same}", new)), keeps_text=True)
+                     for flags in (f"--seed={_SEEDS[raft]} {same}", new)),
+               keeps_text=True, tables_min=2)
 
 
 def runs(short: bool) -> list[Run]:

@@ -51,6 +51,19 @@ class RerunTest(unittest.TestCase):
         self.assertFalse(self.measure(PRINT_TABLE, "exec sleep 600", limit_s=0.1))
         self.assertEqual(self.stored().commands, [PRINT_TABLE])
 
+    def test_warning_of_a_benchmark_becomes_a_caveat(self):
+        self.enterContext(
+            unittest.mock.patch.object(rerun.origin, "machine_is_busy", lambda: False))
+        self.assertTrue(self.measure(PRINT_TABLE))
+        self.assertEqual([], self.stored().caveats)
+        self.assertTrue(self.measure(PRINT_TABLE, "echo the run: the times are not reliable."))
+        self.assertEqual(["on a busy machine"], self.stored().caveats)
+
+    def test_draws_with_one_crashed_command_are_not_stored(self):
+        draws = next(run for run in stored_runs.runs(short=False) if run.name == "draws_etcd")
+        self.assertFalse(rerun.measure(draws._replace(commands=(PRINT_TABLE, "true")), False))
+        self.assertTrue(rerun.measure(draws._replace(commands=(PRINT_TABLE,) * 2), False))
+
     def test_draws_repeat_their_seeds_and_add_new_ones(self) -> None:
         draws = [run for run in stored_runs.runs(short=False) if run.name.startswith("draws_")]
         self.assertEqual([[True, False]] * len(stored_runs.RAFTS),

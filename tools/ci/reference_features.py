@@ -68,11 +68,13 @@ def defaults(read: Read) -> str:
     def cells(workload: str, rows: dict[str, Row]) -> list[str]:
         rdma, grpc = rows["hawser_rdma_thread"], rows["hawser_thread"]
         return [workload, *(f"{rounded(rdma[title])} / {rounded(grpc[title])}"
-                            for title in ("entries/s", "p50 us", "p99", "CPU s/M"))]
+                            for title in ("entries/s", "p50 us", "p99", "CPU s/M")),
+                " / ".join(" to ".join(map(rounded, row["min-max"].split("-")))
+                           for row in (rdma, grpc))]
 
     result = load(read, "defaults")
     return table(
-        ("RDMA / gRPC", "entries/s", "p50 µs", "p99 µs", "CPU µs per entry"),
+        ("RDMA / gRPC", "entries/s", "p50 µs", "p99 µs", "CPU µs per entry", "range of p50"),
         (cells(workload, replicated(rows)) for workload, rows
          in zip(_DEFAULT_WORKLOADS, result.tables, strict=True))) + footer(result)
 

@@ -44,12 +44,11 @@ def _first(read: Read, end: str, baseline: str, unit: str = "") -> list[str]:
     raise ValueError(f"{FIRST} has no row {end}; run bench/rerun.py {FIRST}")
 
 
-def _benchmark(read: Read, name: str, number: int, column: str, unit: str,
-               ours: str, theirs: str, baseline: str) -> list[str]:
-    """Returns the cells for two transports in a table of hawser-bench. The first has `number` 0."""
-    rows = replicated(load(read, name).tables[number])
-    return [rounded(rows[ours][column]) + unit,
-            f"{rounded(rows[theirs][column])}{unit} ({baseline})"]
+def _burst(read: Read) -> list[str]:
+    """Returns the cells for the CPU time of entries of 4 KiB, with 256 in flight."""
+    rows = replicated(load(read, "commits").tables[4])
+    ours, tcp = (rounded(rows[name]["CPU s/M"]) for name in ("hawser", "tcp"))
+    return [f"{ours} µs", f"{tcp} µs (plain TCP)"]
 
 
 def _fallback(read: Read) -> list[str]:
@@ -68,15 +67,13 @@ def transport(read: Read) -> str:
         ["commit on RDMA, two polling nodes",
          *_first(read, "emulated RDMA, polled", "Hawser on gRPC", " µs")],
         ["commit on RDMA with the defaults: TLS, three members, 256 bytes",
-         *_benchmark(read, "defaults", 0, "p50 us", " µs", "hawser_rdma_thread", "hawser_thread",
-                     "Hawser on gRPC")],
+         *_first(read, "defaults, TLS", "Hawser on gRPC", " µs")],
         ["fallback: each Raft's median pause", *_fallback(read)],
         ["codec: bytes of overhead, without framing", f"{ours:g}", f"{etcd:g} (etcd's formats)"],
         ["codec: entries/s at 100 Mbit/s", *_first(read, "on 100 Mbit/s", "etcd's formats")],
         ["CPU time over gRPC, one entry",
          *_first(read, "per entry, 1 in flight", "plain TCP", " µs")],
-        ["CPU time per 4 KiB entry of a burst",
-         *_benchmark(read, "commits", 4, "CPU s/M", " µs", "hawser", "tcp", "plain TCP")]))
+        ["CPU time per 4 KiB entry of a burst", *_burst(read)]))
 
 
 def sources(read: Read) -> list[str]:
