@@ -22,6 +22,11 @@ class Part:
     # Whether the part has tests with the tag "compiles".
     compiles: bool = False
 
+    def is_below_targets(self, label: str) -> bool:
+        """Returns true if a label is in one of the directories of `targets`."""
+        return label.replace(":", "/").startswith(
+            tuple(each.removesuffix("...") for each in self.targets if each.endswith("...")))
+
 
 def _below(*directories: str) -> tuple[str, ...]:
     return tuple(f"//{directory}/..." for directory in directories)
@@ -99,7 +104,7 @@ PARTS = (
     Part("bench", "the emulated card and the benchmarks",
          _below("bench", "tools/card", "tests/bench", "tests/tools/card"),
          without=(_FIRST_BENCHMARK_TEST,)),
-    Part("packaging", "installations, examples, Debian packages, CMake and other Bazel projects",
+    Part("packaging", "installations and examples; for a release, packages and other projects",
          (*_below("docs", "examples", "tools/packaging", "tests/packaging"), "//:all", _ARM64_TEST,
           _FIRST_BENCHMARK_TEST),
          without=(_CODE_BLOCKS_TEST,), compiles=True),

@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 
 import skips
 from bazel_events import Case
-from parts import NAMES, Part
+from parts import NAMES, PARTS, Part
 
 SLOWEST_SHOWN = 10
 
@@ -21,12 +21,17 @@ class Results:
     passed: int = 0
     failed: list[str] = field(default_factory=list)
     skipped: list[str] = field(default_factory=list)
+    # The outcomes that have occurred, by the name of a part.
+    outcomes: dict[str, set[str]] = field(default_factory=dict)
     seconds: dict[str, float] = field(default_factory=dict)
     step_seconds: dict[str, float] = field(default_factory=dict)
 
     def add(self, step: str, cases: list[Case]) -> None:
         for case in cases:
             line = f"{step}: {case.name}: {case.reason}"
+            for part in PARTS:
+                if step == part.name or part.is_below_targets(case.name):
+                    self.outcomes.setdefault(part.name, set()).add(case.outcome)
             if case.outcome == "passed":
                 self.passed += 1
             elif case.outcome != "skipped":
@@ -49,7 +54,8 @@ class Results:
         lines += [f"{minutes(time):>9}  {step}" for step, time in self.step_seconds.items()]
         lines.append(f"== all steps took {minutes(seconds)}")
         if not self.failed:  # After a failure, some steps may not have run.
-            lines += [f"== covered ({part.name}): {part.subject}" for part in selected]
+            lines += [f"== covered ({part.name}): {part.subject}" for part in selected
+                      if self.outcomes.get(part.name) != {"skipped"}]
         if others := [name for name in NAMES if name not in (part.name for part in selected)]:
             lines += [f"== these parts have further tests: {', '.join(others)}",
                       "== tools/test PART runs one of them, and tools/test all runs all parts"]
