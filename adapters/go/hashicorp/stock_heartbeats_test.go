@@ -79,6 +79,10 @@ func newLinked(t *testing.T, follower *Transport) (target, *stockWatch) {
 	respondAs(t, follower, "follower")
 	server := target{leader, "follower", follower.LocalAddr()}
 	server.awaitRoute(t)
+	until(t, "the follower knows of the link", func() bool { // It can respond to the greeting before.
+		_, isLinked := follower.peers.connected.Load(leader.nodeID)
+		return isLinked
+	})
 	return server, layer
 }
 
