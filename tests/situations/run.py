@@ -118,7 +118,8 @@ def main() -> int:
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # Removes the files.
     random.seed(arguments.seed)
     chosen = [(name, known[name]) for name in names] * arguments.rounds
-    program = Program(arguments.prefix, arguments.member, arguments.transport, card=card)
+    program = Program(arguments.prefix, arguments.member, arguments.transport, card=card,
+                      variables=leaks.VARIABLES)
     failures = run_all(program, chosen, arguments.keep)
     print(f"{len(chosen) - failures} passed, {failures} failed")
     return 1 if failures else 0

@@ -19,6 +19,9 @@ class Resources(NamedTuple):
 
 # Pools of connections, threads and buffers grow with their use.
 GROWTH_MAX = Resources(descriptors=6, threads=8, tasks=12, memory_mib=64, files=0)
+# For the environment of the members. malloc_trim does not shrink the further arenas, which would
+# look like a leak.
+VARIABLES = {"MALLOC_ARENA_MAX": "1"}
 
 
 def resources_of(member: Member) -> Resources:

@@ -5,7 +5,7 @@ from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from checks import operator_view
+from checks import leaks, operator_view
 from driver import competing_flow, disks, emulated_path, faults
 from driver.card import Card
 from driver.certificates import Authority
@@ -90,8 +90,7 @@ class Site:
             "HAWSER_SELF_CHECK": "1" if plan.self_check else "0",
             # Memory that is used after it was freed has other bytes.
             "MALLOC_PERTURB_": "165" if plan.self_check else "0",
-            # malloc_trim does not shrink the further arenas, which would look like a leak.
-            "MALLOC_ARENA_MAX": "1"}
+            **leaks.VARIABLES}
         return replace(
             programs.current, compression=plan.compression, fast_election=plan.fast_election,
             election_ms=plan.election_ms, variables=variables, has_names=plan.names,
