@@ -18,6 +18,8 @@ constexpr int64_t kWindowNsPerByte = 6;
 constexpr uint64_t kWindowsBytesMax = 4 * kContentWindowBytes;
 // How many transfers can wait for one node.
 constexpr size_t kWaitingMax = 4096;
+// The pause before a refused "reset" call is repeated.
+constexpr int64_t kResetRetryNs = 250 * kMs;
 // Makes the ids of transfers unique even if the incarnations of processes are similar.
 constexpr uint64_t kIdFactor = 0x9e3779b97f4a7c15;
 
@@ -205,7 +207,12 @@ void TransferTable::End(CallId call) {
   std::unique_ptr<OutgoingTransfer> transfer = std::move(found->second);
   outgoing_.erase(found);
   if (!stopped_) {
-    if (transfer->ResetName().attempt != 0) Reset(transfer->node(), transfer->ResetName());
+    // The reader of a call waits for the rest, and can keep later calls waiting. What has arrived
+    // of a snapshot is still useful, because the next transfer continues or replaces it.
+    const bool awaited = transfer->header().resumes() && transfer->header().snapshot().empty();
+    if (transfer->ResetName().attempt != 0) {
+      Reset(transfer->node(), transfer->ResetName(), awaited ? turn_->now_ns() + kSilentNsMax : 0);
+    }
     if (!transfer->header().snapshot().empty()) Report(*transfer);
   }
   if (waiting_.count(transfer->node()) != 0) turn_->WakeAt(turn_->now_ns());
@@ -227,10 +234,24 @@ void TransferTable::Report(const OutgoingTransfer& transfer) {
   }
 }
 
-void TransferTable::Reset(NodeId node, const TransferName& name) {
-  call_in_bulk_(node, FormatTransferName(name), "", {}, [this, node, name](CallResult result) {
-    if (result.status == CallStatus::kUnavailable && !stopped_) Reset(node, name);
-  });
+void TransferTable::Reset(NodeId node, const TransferName& name, int64_t until_ns) {
+  const auto done = [this, node, name, until_ns](CallResult result) {
+    if (stopped_) return;
+    if (result.status == CallStatus::kUnavailable) return Reset(node, name, until_ns);
+    if (result.status != CallStatus::kNotSent || turn_->now_ns() >= until_ns) return;
+    if (refused_resets_.empty()) repeat_resets_ns_ = turn_->now_ns() + kResetRetryNs;
+    refused_resets_.push_back({node, name, until_ns});
+    turn_->WakeAt(repeat_resets_ns_);
+  };
+  call_in_bulk_(node, FormatTransferName(name), "", {}, done);
+}
+
+void TransferTable::RepeatResets() {
+  if (refused_resets_.empty() || stopped_) return;
+  if (turn_->now_ns() < repeat_resets_ns_) return turn_->WakeAt(repeat_resets_ns_);
+  for (const RefusedReset& reset : std::exchange(refused_resets_, {})) {
+    Reset(reset.node, reset.name, reset.until_ns);
+  }
 }
 
 bool TransferTable::Cancel(CallId call) {
@@ -266,6 +287,7 @@ void TransferTable::Tick() {
     Advance(call);
   }
   for (auto next = waiting_.begin(); next != waiting_.end();) TickWaiting((next++)->first);
+  RepeatResets();
   TickServed();
 }
 

@@ -11,6 +11,7 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/container/btree_map.h"
 #include "absl/status/statusor.h"
@@ -152,6 +153,13 @@ class TransferTable {
   // The error of calls after Shutdown.
   static constexpr char kStopped[] = "the transport has stopped";
 
+  // A "reset" call that this node has refused, for example during a drain.
+  struct RefusedReset {
+    NodeId node;
+    TransferName name;
+    int64_t until_ns;
+  };
+
   // Adds `transfer` to waiting_, or ends it if there is no room.
   void Wait(NewTransfer transfer);
   // Adds `transfer` to outgoing_, and makes no call yet.
@@ -169,7 +177,9 @@ class TransferTable {
   void End(CallId call);
   // Counts a snapshot that has ended, and logs why it has failed.
   void Report(const OutgoingTransfer& transfer);
-  void Reset(NodeId node, const TransferName& name);
+  // Makes `node` forget a transfer. If the call is refused before `until_ns`, it is repeated.
+  void Reset(NodeId node, const TransferName& name, int64_t until_ns);
+  void RepeatResets();
   uint64_t CountTo(NodeId node) const;
   TransferWindow WindowOf(const OutgoingTransfer& transfer) const;
 
@@ -210,6 +220,8 @@ class TransferTable {
   uint64_t refused_ = 0;                               // The number of refused snapshots.
   LogLimiter refusal_log_;
   std::map<NodeId, LogLimiter> failure_logs_;  // By receiver.
+  std::vector<RefusedReset> refused_resets_;
+  int64_t repeat_resets_ns_ = 0;  // When refused_resets_ are due.
   bool stopped_ = false;
 };
 

@@ -52,6 +52,25 @@ class TransferEndTest : public TransferTest {
     };
   }
 
+  // Starts a call with content, and returns when node 2 has a part of it.
+  const TransferOutcome* StartCopy() {
+    Open();
+    const TransferOutcome* const outcome = Copy(Large(), &stored_);
+    AwaitContent();
+    return outcome;
+  }
+  void AwaitContent() {
+    const auto arrives = [this] {
+      const std::vector<TransferStatus> transfers = b_->Describe().transfers;
+      return !transfers.empty() && transfers[0].bytes_received > 0;
+    };
+    EXPECT_TRUE(cluster_.RunUntil(arrives, 1000));
+  }
+  static const std::string& Large() {
+    static const std::string content = TestContent(30 * 1000 * 1000);
+    return content;
+  }
+
   int writers_ = 0;
 };
 
@@ -118,6 +137,57 @@ TEST_F(TransferEndTest, CancelledTransferEndsAtBothNodes) {
   waiting_.clear();
   ExpectNothingLeft();
   EXPECT_EQ(writers_, 0);
+}
+
+TEST_F(TransferEndTest, CallThatItsCallerHasDrainedEndsAtReceiverAfterTheDrain) {
+  const TransferOutcome* const outcome = StartCopy();
+  a_->DrainPeer(2);
+  cluster_.RunFor(3000);
+  EXPECT_EQ(outcome->status, CallStatus::kUnavailable);
+  a_->UpdatePeer(2, {FakeAddress(2)});
+  ExpectNothingLeft();
+}
+
+TEST_F(TransferEndTest, CallThatItsReceiverHasDrainedEndsThereAfterTheDrain) {
+  const TransferOutcome* const outcome = StartCopy();
+  b_->DrainPeer(1);
+  cluster_.RunFor(3000);
+  EXPECT_EQ(outcome->status, CallStatus::kUnavailable);
+  b_->UpdatePeer(1, {FakeAddress(1)});
+  ExpectNothingLeft();
+}
+
+TEST_F(TransferEndTest, CallToRemovedPeerEndsThereWhenItIsAddedAgain) {
+  const TransferOutcome* const outcome = StartCopy();
+  a_->RemovePeer(2);
+  cluster_.RunFor(3000);
+  EXPECT_EQ(outcome->status, CallStatus::kUnavailable);
+  a_->AddPeer(2);
+  ExpectNothingLeft();
+}
+
+TEST_F(TransferEndTest, RefusedResetIsNotRepeatedAfterReceiverHasForgottenTheCall) {
+  StartCopy();
+  a_->DrainPeer(2);
+  cluster_.RunFor(61000);
+  const auto refused = a_->Describe(2).refused;
+  ExpectNothingLeft();
+  EXPECT_EQ(a_->Describe(2).refused, refused);
+}
+
+TEST_F(TransferEndTest, DrainedSnapshotContinuesWhenItIsSentAgain) {
+  Open();
+  const TransferOutcome* const first = SendSnapshot(ReadMemory(Large(), {}));
+  AwaitContent();
+  a_->DrainPeer(2);
+  cluster_.RunFor(3000);
+  EXPECT_EQ(first->status, CallStatus::kUnavailable);
+  a_->UpdatePeer(2, {FakeAddress(2)});
+  cluster_.RunFor(3000);
+  b_->raft.on_snapshot = nullptr;  // Refuses a new start.
+  ASSERT_TRUE(Ends(SendSnapshot(ReadMemory(Large(), {}))));
+  ASSERT_EQ(snapshots_.size(), 1u);
+  EXPECT_TRUE(snapshots_[0] == Large());
 }
 
 TEST_F(TransferEndTest, WriterThatNeverDrainsBlocksOnlyItsTransfer) {
