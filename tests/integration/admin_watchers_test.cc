@@ -15,13 +15,21 @@
 #include "tests/integration/admin_pair.h"
 #include "tests/support/wait_until.h"
 
+// Null in a program without sanitizers.
+// NOLINTNEXTLINE(bugprone-reserved-identifier,readability-identifier-naming)
+extern "C" __attribute__((weak)) size_t __sanitizer_get_current_allocated_bytes();
+
 namespace hawser {
 namespace {
 
 constexpr int kWatchers = 200;
 constexpr uint32_t kIntervalMs = 20;
 
-int64_t ResidentKib() {
+int64_t UsedKib() {
+  // A sanitizer keeps freed memory and old stack frames resident.
+  if (__sanitizer_get_current_allocated_bytes != nullptr) {
+    return static_cast<int64_t>(__sanitizer_get_current_allocated_bytes() / 1024);
+  }
   std::ifstream file("/proc/self/status");
   int64_t kib = 0;
   for (std::string word; file >> word;) {
@@ -74,7 +82,7 @@ TEST(AdminWatchersTest, ManyWatchersCostOneQueryPerInterval) {
   Watcher late(pair);
   EXPECT_FALSE(late.Read());
 
-  const int64_t resident_kib = ResidentKib();
+  const int64_t used_kib = UsedKib();
   const int64_t began_ms = NowMs();
   const uint64_t looks_before = pair.admin->looks();
   // The watchers with even numbers continue to read; the others do not.
@@ -88,7 +96,7 @@ TEST(AdminWatchersTest, ManyWatchersCostOneQueryPerInterval) {
   }
   const int64_t took_ms = NowMs() - began_ms;
   const uint64_t looks = pair.admin->looks() - looks_before;
-  const int64_t grown_kib = ResidentKib() - resident_kib;
+  const int64_t grown_kib = UsedKib() - used_kib;
   std::printf("%d watchers: %llu updates read in %lld ms, %llu queries, memory grew by %lld KiB\n",
               kWatchers, static_cast<unsigned long long>(updates), static_cast<long long>(took_ms),
               static_cast<unsigned long long>(looks), static_cast<long long>(grown_kib));
