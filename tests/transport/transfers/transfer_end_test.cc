@@ -175,6 +175,15 @@ TEST_F(TransferEndTest, RefusedResetIsNotRepeatedAfterReceiverHasForgottenTheCal
   EXPECT_EQ(a_->Describe(2).refused, refused);
 }
 
+TEST_F(TransferEndTest, CallThatWasNeverSentCausesNoRepeatedReset) {
+  Open();
+  a_->DrainPeer(2);
+  ASSERT_TRUE(Ends(Copy("content", &stored_)));
+  const auto refused = a_->Describe(2).refused;
+  ExpectNothingLeft();
+  EXPECT_EQ(a_->Describe(2).refused, refused);
+}
+
 TEST_F(TransferEndTest, DrainedSnapshotContinuesWhenItIsSentAgain) {
   Open();
   const TransferOutcome* const first = SendSnapshot(ReadMemory(Large(), {}));
