@@ -122,6 +122,11 @@ class DocumentationTest(unittest.TestCase):
         with open(os.path.join(self.root, "README.md"), encoding="utf-8") as file:
             self.assertIn("](SECURITY.md", file.read())
 
+    def test_pictures_of_the_readme_are_at_their_paths(self):
+        with open(os.path.join(self.root, "README.md"), encoding="utf-8") as file:
+            paths = re.findall(r'src(?:set)?="(.*?)"', file.read())
+        self.assertEqual([True, True], [os.path.isfile(f"{self.root}/{path}") for path in paths])
+
     def test_links_lead_to_installed_files(self):
         links = 0
         for name in glob.glob(f"{self.root}/**/*.md", recursive=True):

@@ -59,12 +59,15 @@ def with_installed_links(text, source, installed):
     """Changes the links of a Markdown file to installed paths, and removes all other links."""
     here = os.path.dirname(installed[source])
 
+    def moved(path: str) -> str:
+        target = os.path.normpath(os.path.join(os.path.dirname(source), path))
+        return os.path.relpath(installed[target], here or ".") if target in installed else ""
+
     def link(match):
-        target = os.path.normpath(os.path.join(os.path.dirname(source), match[2]))
-        if target not in installed:
-            return match[1]
-        path = os.path.relpath(installed[target], here or ".")
-        return f"[{match[1]}]({path}{match[3] or ''})"
+        path = moved(match[2])
+        return f"[{match[1]}]({path}{match[3] or ''})" if path else match[1]
+    text = re.sub(r'\b(src|srcset)="([\w./-]+)"',
+                  lambda match: f'{match[1]}="{moved(match[2]) or match[2]}"', text)
     return re.sub(r"\[([^][]+)\]\(([\w./-]+)(#[^)\s]*)?\)", link, text)
 
 
