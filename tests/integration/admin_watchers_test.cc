@@ -6,18 +6,14 @@
 
 #include <atomic>
 #include <chrono>
-#include <fstream>
 #include <functional>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "tests/integration/admin_pair.h"
+#include "tests/support/resident_bytes.h"
 #include "tests/support/wait_until.h"
-
-// Null in a program without sanitizers.
-// NOLINTNEXTLINE(bugprone-reserved-identifier,readability-identifier-naming)
-extern "C" __attribute__((weak)) size_t __sanitizer_get_current_allocated_bytes();
 
 namespace hawser {
 namespace {
@@ -25,18 +21,7 @@ namespace {
 constexpr int kWatchers = 200;
 constexpr uint32_t kIntervalMs = 20;
 
-int64_t UsedKib() {
-  // A sanitizer keeps freed memory and old stack frames resident.
-  if (__sanitizer_get_current_allocated_bytes != nullptr) {
-    return static_cast<int64_t>(__sanitizer_get_current_allocated_bytes() / 1024);
-  }
-  std::ifstream file("/proc/self/status");
-  int64_t kib = 0;
-  for (std::string word; file >> word;) {
-    if (word == "RssAnon:") file >> kib;
-  }
-  return kib;
-}
+int64_t UsedKib() { return static_cast<int64_t>(UsedBytes() / 1024); }
 
 int64_t NowMs() {
   return std::chrono::duration_cast<std::chrono::milliseconds>(

@@ -51,7 +51,7 @@ class HostilePeerTest : public ::testing::Test {
     ASSERT_TRUE(a_->Start().ok());
     ASSERT_TRUE(b_->Start().ok());
     ASSERT_TRUE(raft_a_.WaitFor([&](const Recorded& seen) { return seen.up.size() == 1; }));
-    resident_before_ = ResidentBytes();
+    used_before_ = UsedBytes();
   }
 
   void TearDown() override {
@@ -75,10 +75,7 @@ class HostilePeerTest : public ::testing::Test {
 
   // Expects that this process, which includes the attacker, has grown by less than `bytes` since
   // the test began.
-  void ExpectGrownLessThan(size_t bytes) const {
-    if (kFreedIsKept) bytes *= 2;  // An allocator that keeps freed memory uses more.
-    EXPECT_LT(ResidentBytes(), resident_before_ + bytes);
-  }
+  void ExpectGrownLessThan(size_t bytes) const { EXPECT_LT(UsedBytes(), used_before_ + bytes); }
 
   // Connects to node 1 as node 3 and follows the protocol until both directions are started.
   // Returns nullptr if that fails.
@@ -113,7 +110,7 @@ class HostilePeerTest : public ::testing::Test {
   }
 
   uint32_t hello_timeout_ms_ = 1000;
-  size_t resident_before_ = 0;
+  size_t used_before_ = 0;
   RecordingRaft raft_a_;
   RecordingRaft raft_b_;
   std::unique_ptr<Transport> a_;

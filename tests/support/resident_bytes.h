@@ -19,6 +19,10 @@ inline constexpr bool kFreedIsKept = false;
 // Returns the resident memory of this process, or 0 if it cannot be read.
 size_t ResidentBytes();
 
+// Returns the resident bytes, or with a sanitizer the allocated ones. Shadow memory, freed blocks
+// and old stack frames make the resident bytes of such a program several times as large.
+size_t UsedBytes();
+
 }  // namespace hawser
 
 #endif  // HAWSER_TESTS_SUPPORT_RESIDENT_BYTES_H_
