@@ -64,7 +64,9 @@ void GrpcLink::OnData(ReadBuffer* buffer, absl::string_view bytes) {
   ReceiveBuffer* holder;
   absl::string_view frame;
   bool complete = false;
-  while (!bytes.empty() && events_ != nullptr && reader_.Next(buffer, &bytes, &holder, &frame)) {
+  // A frame that arrived in parts keeps its buffer until the next call of Next, like a lease.
+  while ((!bytes.empty() || reader_.part_bytes() != 0) && events_ != nullptr &&
+         reader_.Next(buffer, &bytes, &holder, &frame)) {
     complete = true;
     events_->OnFrame(holder, frame);
   }

@@ -1,6 +1,7 @@
 #include "transport/link/grpc/grpc_link.h"
 
 #include <string>
+#include <vector>
 
 #include "gtest/gtest.h"
 #include "tests/transport/link/grpc/provider_fixture.h"
@@ -93,6 +94,21 @@ TEST_F(GrpcLinkTest, OnlyBytesThatCompleteNoFrameAreReportedAsPartial) {
   EXPECT_EQ(user_.partial, 1);
   EXPECT_EQ(user_.frames.size(), 1u);
   memory.Return(buffer);
+}
+
+// A buffer that is still shared after a read counts as leased.
+TEST_F(GrpcLinkTest, FrameThatArrivedInPartsKeepsItsBufferOnlyUntilItIsHandled) {
+  constexpr absl::string_view kMessage("\0\0\0\0\7\x0a\5hello", 12);
+  ReceiveMemory memory;
+  for (size_t first = 1; first < kMessage.size(); ++first) {
+    ReadBuffer* const buffer = memory.Take(0);
+    buffer->used = kMessage.copy(buffer->data(), kMessage.size());
+    link_.OnData(buffer, {buffer->data(), first});
+    link_.OnData(buffer, {buffer->data() + first, kMessage.size() - first});
+    EXPECT_FALSE(buffer->shared()) << first;
+    memory.Return(buffer);
+  }
+  EXPECT_EQ(user_.frames, std::vector<std::string>(kMessage.size() - 1, "hello"));
 }
 
 }  // namespace
