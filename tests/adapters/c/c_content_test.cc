@@ -265,6 +265,8 @@ TEST_F(CContentTest, SameCallContinuesAfterEachLostLink) {
     begin.append(step.data(), step.size());
     CutConnectionsTo(b_);
     ASSERT_NE(a_.Take(HAWSER_DISCONNECTED), "");
+    // The next step may have arrived already, and a cut during the handshake has no event.
+    ASSERT_NE(a_.Take(HAWSER_CONNECTED), "");
   }
   const Content rest = ReadAll(fd);
   EXPECT_EQ(rest.error, 0);
