@@ -64,16 +64,16 @@ def transport(read: Read) -> str:
     """Returns the figures of RDMA, the fallback, the codec and CPU time."""
     ours, etcd = (added_bytes(read, codec) for codec in ("hawser", "msgapp_v2"))
     return table(("", "Hawser", "baseline"), (
-        ["commit on RDMA, two polling nodes",
+        ["commit on RDMA at best: a core each for two polling nodes",
          *_first(read, "emulated RDMA, polled", "Hawser on gRPC", " µs")],
         ["commit on RDMA with the defaults: TLS, three members, 256 bytes",
          *_first(read, "defaults, TLS", "Hawser on gRPC", " µs")],
         ["fallback: each Raft's median pause", *_fallback(read)],
         ["codec: bytes of overhead, without framing", f"{ours:g}", f"{etcd:g} (etcd's formats)"],
         ["codec: entries/s at 100 Mbit/s", *_first(read, "on 100 Mbit/s", "etcd's formats")],
-        ["CPU time over gRPC, one entry",
+        ["cost: CPU time of three members over gRPC, for one entry",
          *_first(read, "per entry, 1 in flight", "plain TCP", " µs")],
-        ["CPU time per 4 KiB entry of a burst", *_burst(read)]))
+        ["cost: the same for each 4 KiB entry of a burst", *_burst(read)]))
 
 
 def sources(read: Read) -> list[str]:
