@@ -209,7 +209,8 @@ void TransferTable::End(CallId call) {
   if (!stopped_) {
     // The reader of a call waits for the rest, and can keep later calls waiting. What has arrived
     // of a snapshot is still useful, because the next transfer continues or replaces it.
-    const bool awaited = transfer->header().resumes() && transfer->header().snapshot().empty();
+    const bool awaited =
+        transfer->status() != CallStatus::kNotSent && transfer->header().snapshot().empty();
     if (transfer->ResetName().attempt != 0) {
       Reset(transfer->node(), transfer->ResetName(), awaited ? turn_->now_ns() + kSilentNsMax : 0);
     }

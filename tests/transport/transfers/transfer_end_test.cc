@@ -166,6 +166,17 @@ TEST_F(TransferEndTest, CallToRemovedPeerEndsThereWhenItIsAddedAgain) {
   ExpectNothingLeft();
 }
 
+TEST_F(TransferEndTest, CallWhoseHeaderHadNoResponseEndsAtPeerThatIsAddedAgain) {
+  Open();
+  const TransferOutcome* const outcome = Copy(Large(), &stored_);
+  ASSERT_TRUE(cluster_.RunUntil([this] { return !b_->Describe().transfers.empty(); }, 1000));
+  a_->RemovePeer(2);
+  cluster_.RunFor(3000);
+  EXPECT_EQ(outcome->status, CallStatus::kUnavailable);
+  a_->AddPeer(2);
+  ExpectNothingLeft();
+}
+
 TEST_F(TransferEndTest, RefusedResetIsNotRepeatedAfterReceiverHasForgottenTheCall) {
   StartCopy();
   a_->DrainPeer(2);
