@@ -20,7 +20,8 @@ inline constexpr bool kFreedIsKept = false;
 size_t ResidentBytes();
 
 // Returns the resident bytes, or with a sanitizer the allocated ones. Shadow memory, freed blocks
-// and old stack frames make the resident bytes of such a program several times as large.
+// and old stack frames make the resident bytes of such a program several times as large. The
+// allocated bytes omit the blocks that Hawser maps itself, so only other builds count those.
 size_t UsedBytes();
 
 }  // namespace hawser
