@@ -73,10 +73,11 @@ def defaults(read: Read) -> str:
                            for row in (rdma, grpc))]
 
     result = load(read, "defaults")
+    # The first table has the first workload.
+    _, *workloads = zip(_DEFAULT_WORKLOADS, result.tables, strict=True)
     return table(
         ("RDMA / gRPC", "entries/s", "p50 µs", "p99 µs", "CPU µs per entry", "range of p50"),
-        (cells(workload, replicated(rows)) for workload, rows
-         in zip(_DEFAULT_WORKLOADS, result.tables, strict=True))) + footer(result)
+        (cells(workload, replicated(rows)) for workload, rows in workloads)) + footer(result)
 
 
 def added_bytes(read: Read, name: str) -> float:

@@ -35,12 +35,17 @@ def rafts(read: Read) -> str:
          for title, name, start in rows))
 
 
+def _pair(ours: str, theirs: str, baseline: str, verdict: str) -> list[str]:
+    noise = "; within the noise" if "not resolved" in verdict else ""
+    return [ours, f"{theirs} ({baseline}{noise})"]
+
+
 def _first(read: Read, end: str, baseline: str, unit: str = "") -> list[str]:
     """Returns the cells for the row of tools/benchmark whose name has this end."""
     for row in load(read, FIRST).tables[0]:
-        _, ours, theirs, compared_with, *_ = row.values()
+        _, ours, theirs, compared_with, verdict, *_ = row.values()
         if first_cell(row).endswith(end) and compared_with == baseline:
-            return [ours + unit, f"{theirs}{unit} ({baseline})"]
+            return _pair(ours + unit, theirs + unit, baseline, verdict)
     raise ValueError(f"{FIRST} has no row {end}; run bench/rerun.py {FIRST}")
 
 
@@ -48,7 +53,8 @@ def _burst(read: Read) -> list[str]:
     """Returns the cells for the CPU time of entries of 4 KiB, with 256 in flight."""
     rows = replicated(load(read, "commits").tables[4])
     ours, tcp = (rounded(rows[name]["CPU s/M"]) for name in ("hawser", "tcp"))
-    return [f"{ours} µs", f"{tcp} µs (plain TCP)"]
+    # All members share one core, so the latency has the same noise as the CPU time.
+    return _pair(f"{ours} µs", f"{tcp} µs", "plain TCP", rows["hawser"]["p50 rel"])
 
 
 def _fallback(read: Read) -> list[str]:
