@@ -10,6 +10,9 @@ from pathlib import Path
 COLUMNS = ("instructions", "indirect", "atomics", "clock", "syscalls", "mallocs")
 # The program's own code, and the card, which stands for hardware.
 NOT_COUNTED = re.compile(r"/lockstep$|/libhawser_card\.so$")
+# OpenSSL looks up its parameters by name. Where the linker puts these names decides whether strcmp
+# takes its path for the end of a page, so only its calls count, as indirect branches.
+DEPENDS_ON_ADDRESSES = re.compile(r"__strcmp_")
 # The functions of the C library whose calls are counted.
 CALLS = {
     "mallocs": re.compile(r"(malloc|calloc|realloc|(posix_)?memalign|aligned_alloc)(@|$)"),
@@ -55,7 +58,8 @@ def _read_dump(path: Path) -> Dump:
         elif line.startswith("0x") and is_counted:
             address, *numbers = line.split()
             costs = dict(zip(events, map(int, numbers)))
-            total.update(costs)
+            if not DEPENDS_ON_ADDRESSES.match(function):
+                total.update(costs)
             executed[function][int(address, 16)] += costs.get("Ir", 0)
             places[library, int(address, 16)] += costs.get("Ir", 0)
     for column, functions in CALLS.items():
