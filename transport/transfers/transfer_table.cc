@@ -209,8 +209,10 @@ void TransferTable::End(CallId call) {
   if (!stopped_) {
     // The reader of a call waits for the rest, and can keep later calls waiting. What has arrived
     // of a snapshot is still useful, because the next transfer continues or replaces it.
-    const bool awaited =
-        transfer->status() != CallStatus::kNotSent && transfer->header().snapshot().empty();
+    // After kUnavailable, the header may have arrived although it had no response.
+    const bool opened =
+        transfer->header().resumes() || transfer->status() == CallStatus::kUnavailable;
+    const bool awaited = opened && transfer->header().snapshot().empty();
     if (transfer->ResetName().attempt != 0) {
       Reset(transfer->node(), transfer->ResetName(), awaited ? turn_->now_ns() + kSilentNsMax : 0);
     }

@@ -195,6 +195,23 @@ TEST_F(TransferEndTest, CallThatWasNeverSentCausesNoRepeatedReset) {
   EXPECT_EQ(a_->Describe(2).refused, refused);
 }
 
+// An application can give up thousands of such calls, whose resets would fill calls_max.
+TEST_F(TransferEndTest, CancelledCallToAbsentPeerCausesNoRepeatedReset) {
+  Open();
+  a_->AddPeer(3);
+  TransferOutcome* const outcome = NewOutcome();
+  const CallId call =
+      a_->node()->CallWithContent(3, "copy", "request", {}, kNever, Record(outcome));
+  cluster_.RunFor(20);
+  a_->Cancel(call);
+  ASSERT_TRUE(Ends(outcome));
+  a_->DrainPeer(3);
+  cluster_.RunFor(20000);
+  const auto refused = a_->Describe(3).refused;
+  cluster_.RunFor(3000);
+  EXPECT_EQ(a_->Describe(3).refused, refused);
+}
+
 TEST_F(TransferEndTest, DrainedSnapshotContinuesWhenItIsSentAgain) {
   Open();
   const TransferOutcome* const first = SendSnapshot(ReadMemory(Large(), {}));
