@@ -203,10 +203,10 @@ TEST_F(TransferEndTest, CancelledCallToAbsentPeerCausesNoRepeatedReset) {
   const CallId call =
       a_->node()->CallWithContent(3, "copy", "request", {}, kNever, Record(outcome));
   cluster_.RunFor(20);
+  a_->DrainPeer(3);
   a_->Cancel(call);
   ASSERT_TRUE(Ends(outcome));
-  a_->DrainPeer(3);
-  cluster_.RunFor(20000);
+  EXPECT_EQ(outcome->status, CallStatus::kCancelled);
   const auto refused = a_->Describe(3).refused;
   cluster_.RunFor(3000);
   EXPECT_EQ(a_->Describe(3).refused, refused);
