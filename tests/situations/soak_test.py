@@ -8,7 +8,7 @@ import unittest
 from pathlib import Path
 from unittest import mock
 
-from soak import groups
+from soak import groups, raft_faults
 from soak.clients import WRITERS
 from soak.commands import Commands, Read, recorded_as
 from soak.fields import Fields
@@ -186,6 +186,20 @@ class SnapshotWaitsTest(unittest.TestCase):
 
     def test_wait_for_a_lost_snapshot_gets_no_help(self):
         self.assertFalse(self.needs_newer(b"", BEGIN + USELESS_OFFERS[0], b"a warning\n"))
+
+
+class SlowDiskTest(unittest.TestCase):
+
+    def test_stall_ends_even_if_its_end_overtakes_it(self):
+        waiting, delays = [], []
+        member = mock.Mock(send=lambda _, ms, on_success: waiting.append((ms, on_success)))
+        with raft_faults._slow_disk(member, raft_faults.STALL_MS):
+            pass
+        while waiting:
+            ms, on_success = waiting.pop()
+            delays.append(ms)
+            on_success([])
+        self.assertEqual([0, raft_faults.STALL_MS, 0], delays)
 
 
 class GroupsTest(unittest.TestCase):

@@ -1,6 +1,7 @@
 """The faults in a storm that aim at the Raft: at its disk, its snapshots and its leader."""
 
 import random
+import threading
 import time
 from contextlib import ExitStack, contextmanager, suppress
 from typing import Iterator
@@ -29,9 +30,17 @@ def _has(member: Member, commands: int) -> bool:
 
 @contextmanager
 def _slow_disk(member: Member, ms_per_entry: int) -> Iterator[None]:
-    member.send("disk", ms_per_entry, on_success=lambda _: None)
+    is_over = threading.Event()
+
+    def end_if_over() -> None:
+        if is_over.is_set():
+            member.send("disk", 0, on_success=lambda _: None)
+
+    # A member that starts or thaws executes its waiting requests in any order.
+    member.send("disk", ms_per_entry, on_success=lambda _: end_if_over())
     yield
-    member.send("disk", 0, on_success=lambda _: None)
+    is_over.set()
+    end_if_over()
 
 
 def disk(storm: Storm, rng: random.Random, member: Member, seconds: float) -> None:
