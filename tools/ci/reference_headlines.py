@@ -79,7 +79,7 @@ def transport(read: Read) -> str:
         ["codec: entries/s at 100 Mbit/s", *_first(read, "on 100 Mbit/s", "etcd's formats")],
         ["cost: CPU time of three members over gRPC, for one entry",
          *_first(read, "per entry, 1 in flight", "plain TCP", " µs")],
-        ["cost: the same for each 4 KiB entry of a burst", *_burst(read)]))
+        ["cost: CPU time for each 4 KiB entry of a burst", *_burst(read)]))
 
 
 def sources(read: Read) -> list[str]:
