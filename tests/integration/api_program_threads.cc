@@ -36,6 +36,7 @@ constexpr int kGroups = 2;
 // The method of the transport in which this thread is, and which must not run callbacks.
 enum class Inside : uint8_t { kNothing, kSendOrCancel, kStartOfCall, kReply };
 thread_local Inside inside = Inside::kNothing;
+thread_local bool in_callback = false;
 thread_local SimRandom dice(0);
 
 // Calls `method` as one of the kind `which`.
@@ -163,6 +164,12 @@ class ActingNode final : public RaftHandler {
   void Call();
   void Transfer();
   void Command();
+  // The lock is not fair. Threads that never pause could keep a callback, and with it Stop, waiting
+  // for minutes, so a callback does not get a lock that is taken once the end has begun.
+  std::unique_lock<std::mutex> LockGroup(GroupId group) {
+    std::mutex& mu = groups_[group].mu;
+    return ending_ && in_callback ? std::unique_lock(mu, std::try_to_lock) : std::unique_lock(mu);
+  }
 
   // Large copies make it likely that the end finds a thread inside a method.
   uint32_t Size() const {
@@ -276,7 +283,9 @@ void ActingNode::OnCallback() {
     transport_->Stop(absl::Milliseconds(dice.Below(2) * 5));
   }
   if (!stop_called_ || dice.Percent(20)) {
+    const bool before = std::exchange(in_callback, true);
     if (dice.Percent(callback_percent_)) Act();
+    in_callback = before;
   }
 }
 
@@ -304,7 +313,8 @@ void ActingNode::Act() {
 void ActingNode::SendMessages() {
   const GroupId group = dice.Below(kGroups);
   std::vector<Append> appends(dice.Skewed(1, 8));
-  const std::lock_guard<std::mutex> lock(groups_[group].mu);
+  const std::unique_lock<std::mutex> lock = LockGroup(group);
+  if (!lock) return;
   std::vector<BatchMessage> batch;
   for (Append& append : appends) {
     MakeAppend(group, &append);
@@ -339,7 +349,8 @@ void ActingNode::Call() {
     });
   }
   const GroupId group = dice.Below(kGroups);
-  const std::lock_guard<std::mutex> lock(groups_[group].mu);
+  const std::unique_lock<std::mutex> lock = LockGroup(group);
+  if (!lock) return;
   Append append;
   MakeAppend(group, &append);
   CallDone done = Done([index = append.batch.message.index](const CallResult& result) {
