@@ -21,6 +21,11 @@ type outbox struct {
 	waiting []hawser.Envelope
 }
 
+type refusedMessage struct {
+	hawser.Message
+	reason error
+}
+
 func (o *outbox) add(m *hawser.Message) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -34,7 +39,7 @@ func (o *outbox) length() int {
 }
 
 // passTo gives all waiting messages to a node, and returns those that it refuses.
-func (o *outbox) passTo(node *hawser.Node) (refused []hawser.Message) {
+func (o *outbox) passTo(node *hawser.Node) (refused []refusedMessage) {
 	o.flushing.Lock()
 	defer o.flushing.Unlock()
 	o.mu.Lock()
@@ -43,7 +48,7 @@ func (o *outbox) passTo(node *hawser.Node) (refused []hawser.Message) {
 	o.mu.Unlock()
 	for i, err := range node.SendBatch(batch) {
 		if err != nil {
-			refused = append(refused, batch[i].Message)
+			refused = append(refused, refusedMessage{batch[i].Message, err})
 		}
 	}
 	for i := range batch {

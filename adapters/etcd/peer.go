@@ -23,6 +23,7 @@ type peer struct {
 	id                 types.ID
 	sent, received     prometheus.Counter // Bytes.
 	probe              openProbe
+	gap                appendGap
 	appends, proposals largeQueue
 	snapshot           atomic.Pointer[snapshotJob] // The last snapshot to the member over Hawser, or nil.
 	heardOverHTTP      atomic.Pointer[time.Time]   // When etcd's transport has last delivered a message.

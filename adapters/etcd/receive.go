@@ -105,6 +105,7 @@ func (r *receiver) onMessage(from uint64, received *hawser.Message) {
 func (r *receiver) dispatch(p *peer, a arrival) {
 	if p != nil && a.message.Type == uint32(raftpb.MsgAppResp) {
 		p.probe.onResponse(a.message)
+		p.gap.onResponse(a.message)
 	}
 	if notice, ok := noticeIn(a.message); ok && r.onNotice != nil {
 		r.onNotice(notice)

@@ -1,6 +1,8 @@
 package rafthttp
 
 import (
+	"errors"
+
 	stats "go.etcd.io/etcd/etcdserver/api/v2stats"
 	"go.etcd.io/etcd/pkg/types"
 	"go.etcd.io/etcd/raft"
@@ -38,7 +40,7 @@ func (s *sender) send(msgs []message) {
 			case to.isCut:
 			case !to.usesHawser():
 				overHTTP = append(overHTTP, msgs[i])
-			case to.peer.probe.admit(&m) && !s.offer(to, &m, &msgs[i]):
+			case !s.offer(to, &m, &msgs[i]):
 				refused = append(refused, m.To)
 			}
 		})
@@ -57,6 +59,10 @@ func (s *sender) send(msgs []message) {
 // offer queues and counts a message that takes Hawser. It returns false if the message is lost.
 func (s *sender) offer(to peerState, m *hawser.Message, original *message) bool {
 	p, isAppend := to.peer, m.Type == uint32(raftpb.MsgApp)
+	p.gap.trim(m)
+	if !p.probe.admit(m) {
+		return true
+	}
 	queue, result := &p.proposals, offerBypassed
 	if isAppend {
 		queue = &p.appends
@@ -94,6 +100,13 @@ func (s *sender) run() {
 // flush returns when the node has got all messages that were in the outbox.
 func (s *sender) flush() {
 	for _, m := range s.outbox.passTo(s.node.Node) {
+		p := s.peers.state(m.To).peer
+		if p != nil && m.Type == uint32(raftpb.MsgApp) && errors.Is(m.reason, hawser.ErrQueueFull) {
+			sentFailures.WithLabelValues(p.id.String()).Inc()
+			p.gap.onRefused(&m.Message)
+			p.probe.end()
+			continue
+		}
 		s.reportUnsent(m.To)
 		if m.Type == uint32(raftpb.MsgSnap) {
 			s.node.raft.ReportSnapshot(m.To, raft.SnapshotFailure)
