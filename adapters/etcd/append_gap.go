@@ -13,7 +13,7 @@ import (
 //
 // After ReportUnreachable, Raft would repeat all appends that are still in the queue, and these copies
 // would fill it again. So Raft gets no report. It goes back when the member rejects an append behind the
-// gap, and has the responses to all earlier ones by then. Such an append needs no entries.
+// gap, and the earlier ones have left the queue by then. Such an append needs no entries.
 type appendGap struct {
 	mu          sync.Mutex
 	term, index uint64 // term is 0 if there is no gap.
@@ -34,7 +34,7 @@ func (g *appendGap) trim(m *hawser.Message) {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if m.Term == g.term && m.Index > g.index {
+	if g.term != 0 && m.Term == g.term && m.Index > g.index {
 		m.Entries = nil
 	} else {
 		g.term = 0
