@@ -148,6 +148,7 @@ def header(results):
         f"{'each message' if every == 1 else f'every {every} messages'}. Followers "
         f"{stored[workload['storage']]}. {length} per measurement, medians of "
         f"{results['rounds']} rounds. Bytes are counted by {results['counted_traffic']}.",
+        "A ratio is not resolved if its range includes 1, or if there were too few rounds.",
     ]
     return lines
 
