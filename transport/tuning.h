@@ -96,7 +96,7 @@ struct Tuning {
   uint32_t rdma_flaps_max = 5;
   uint32_t rdma_flap_window_ms = 60000;
   uint32_t rdma_quarantine_ms = 300000;
-  // Messages leave RDMA, without a loss, if the card confirms none of them for this time and the
+  // A stream falls back, without a loss, if the card confirms no message for this time and the
   // peer responds on gRPC. Raise it if your fabric pauses for more than two thirds of this time.
   // With 0, only keepalives notice a silent failure, after about 0.2 s (docs/failover.md).
   uint32_t rdma_silent_ms = 20;
