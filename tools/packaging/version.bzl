@@ -2,7 +2,7 @@
 
 # Programs that were written for an earlier version can be built with this version. CMakeLists.txt
 # reads this line, too.
-HAWSER_VERSION = "0.3.3"
+HAWSER_VERSION = "0.3.4"
 
 # The numbers of the binary interfaces, which the SONAMEs contain. Must be changed when programs
 # have to be rebuilt. A new field in a struct of a public C++ header is enough.
