@@ -66,6 +66,10 @@ class ProjectTest(unittest.TestCase):
             with open(os.path.join(self.directory, name), "w", encoding="utf-8") as file:
                 file.write(content)
 
+    def append(self, name: str, text: str) -> None:
+        with open(os.path.join(self.directory, name), "a", encoding="utf-8") as file:
+            file.write("\n" + text)
+
     def check_program(self, program: str) -> None:
         self.assertIn('node 1 sent "hello"\n', run(os.path.join(self.directory, program)))
 
@@ -86,12 +90,32 @@ class FetchContentTest(ProjectTest):
 
 class BazelWorkspaceTest(ProjectTest):
 
+    def bazel(self, *arguments: str) -> str:
+        # In such a short run, the optimizing compiler of Java costs more time than it saves.
+        return run("bazel", "--batch", f"--output_base={self.directory}.out",
+                   "--host_jvm_args=-XX:TieredStopAtLevel=1", *arguments, cwd=self.directory)
+
     def test_project_builds_and_runs(self) -> None:
         self.make_project("Bazel 4.2")
-        # In such a short run, the optimizing compiler of Java costs more time than it saves.
-        run("bazel", "--batch", f"--output_base={self.directory}.out",
-            "--host_jvm_args=-XX:TieredStopAtLevel=1", "build", "//:hello", cwd=self.directory)
+        self.bazel("build", "//:hello")
         self.check_program("bazel-bin/hello")
+
+    def test_own_messages_compile_with_both_paths_of_a_header(self) -> None:
+        self.make_project("Bazel 4.2")
+        self.append("BUILD.bazel", section("Your messages with Bazel").split("```")[1]
+                    .partition("\n")[2])
+        self.append("BUILD.bazel", 'cc_library(name = "member", srcs = ["member.cc"], '
+                                   'deps = [":raft_proto", "@hawser//admin"])')
+        self.append("raft.proto", 'syntax = "proto3"; message Entry { bytes data = 1; }')
+        for header in ("hawser/admin/admin_server.h", "admin/admin_server.h", "raft.pb.h"):
+            self.append("member.cc", f'#include "{header}"\n')
+        self.bazel("build", "--output_groups=compilation_outputs", "//:member", "//:raft_proto")
+
+    def test_transport_needs_no_plugin_of_grpc(self) -> None:
+        self.make_project("Bazel 4.2")
+        actions = self.bazel("aquery", "mnemonic(ProtoCpp, deps(//:hello))")
+        self.assertIn("wire.proto", actions)
+        self.assertNotIn("grpc_cpp_plugin", actions)
 
 
 class BazelModuleTest(ProjectTest):
@@ -108,10 +132,6 @@ class BazelModuleTest(ProjectTest):
                         stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, check=False)
         return run(program, command, *arguments,
                    *os.environ.get("HAWSER_BAZEL_9_FLAGS", "").split(), cwd=self.directory)
-
-    def append(self, name: str, text: str) -> None:
-        with open(os.path.join(self.directory, name), "a", encoding="utf-8") as file:
-            file.write("\n" + text)
 
     def test_bazel_module(self) -> None:
         self.make_project("Bazel 7 and later")
@@ -132,8 +152,8 @@ libraries.replace(name = "nghttp2", targets = ["//:my_nghttp2"])
                          "downloads libraries; set HAWSER_BAZEL_REGISTRY=1")
     def test_bazel_registry(self) -> None:
         self.make_project("Bazel 7 and later")
-        self.append("MODULE.bazel", section("Other libraries with Bazel").split("```")[1]
-                    .partition("\n")[2])
+        self.append("MODULE.bazel",
+                    Path(ROOT, "examples/libraries.MODULE.bazel").read_text(encoding="utf-8"))
         self.bazel_9("build", "//:hello")
         self.check_program("bazel-bin/hello")
 

@@ -71,6 +71,9 @@ def with_installed_links(text, source, installed):
     return re.sub(r"\[([^][]+)\]\(([\w./-]+)(#[^)\s]*)?\)", link, text)
 
 
+# The directories of //tools/packaging:headers.
+HEADERS = ("adapter_headers", "admin_headers", "c_headers", "hawser_headers", "raft_headers",
+           "raftpb_headers")
 # The shared libraries with a C interface.
 C_LIBRARIES = ("libhawser_c.so", "libhawser_raft.so")
 # The files of //tools/packaging:other_programs.
@@ -114,12 +117,13 @@ class Installation:
             os.chmod(temporary, 0o644)
         self._place(path, make)
 
-    def headers(self, name):
-        top = os.path.join(self.built, name)
-        for parent, _, files in os.walk(top):
-            for file in files:
-                source = os.path.join(parent, file)
-                self.copy(source, os.path.join("include", os.path.relpath(source, top)))
+    def headers(self) -> None:
+        for name in HEADERS:
+            top = os.path.join(self.built, name)
+            for parent, _, files in os.walk(top):
+                for file in files:
+                    source = os.path.join(parent, file)
+                    self.copy(source, os.path.join("include", os.path.relpath(source, top)))
 
     def program(self, name):
         source = os.path.join(self.built, "bin", name)
@@ -195,9 +199,7 @@ class Installation:
 
 def install(built, prefix, libdir, destdir="", all_programs=False):
     installation = Installation(built, destdir + prefix, libdir)
-    for headers in ("admin_headers", "c_headers", "hawser_headers", "nuraft_headers",
-                    "raft_headers", "raftpb_headers"):
-        installation.headers(headers)
+    installation.headers()
     for program in ("hawserctl", "hawser-card", *(OTHER_PROGRAMS if all_programs else ())):
         installation.program(program)
     installation.copy(os.path.join(built, CARD), CARD, 0o755)

@@ -1,5 +1,6 @@
 """Defines the installed libraries, each as an archive and as a shared library."""
 
+load("@rules_cc//cc:defs.bzl", "cc_library")
 load("//build_defs:cc.bzl", "hawser_cc_binary")
 load("//build_defs:packaging.bzl", "exported_symbols", "merged_archive")
 load(":version.bzl", "HAWSER_SOVERSION")
@@ -25,6 +26,19 @@ BESIDE_EACH_OTHER = [
     "-Wl,--enable-new-dtags",
     "-Wl,-rpath,'$$ORIGIN'",
 ]
+
+def public_library(name, headers, **kwargs):
+    """Creates a library for other workspaces, with the public_headers of this package in `headers`.
+
+    Programs include these headers by their installed paths, such as "hawser/base/log.h".
+    """
+    cc_library(
+        name = name,
+        hdrs = headers,
+        features = ["-parse_headers"],  # Those of the adapter for NuRaft need NuRaft's own.
+        includes = headers,
+        **kwargs
+    )
 
 def whole_archive(name, deps, without = []):
     """Creates an input of a shared library: the objects that `deps` need and `without` does not."""
