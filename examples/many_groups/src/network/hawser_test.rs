@@ -1,5 +1,6 @@
-//! Tests large appends with a leader and a follower of raft-rs in one process.
+//! Tests large appends and full queues with a leader and a follower of raft-rs in one process.
 
+use super::append_gaps::{AppendGaps, Start};
 use super::hawser::Hawser;
 use super::large_appends::{append_bytes, LargeAppends, Way};
 use super::{Kind, Network};
@@ -20,22 +21,26 @@ struct Member {
     committed: Vec<Vec<u8>>,
     heartbeats: usize,
     large_appends: usize,
+    /// The entries that have arrived, including repetitions.
+    entries: usize,
+    rejections: usize,
 }
 
 impl Member {
     /// Starts one of two members. Each test has its own `port`.
-    fn new(id: u64, port: u16, message_bytes_max: usize) -> Self {
+    fn new(id: u64, port: u16, option: &str, value: usize) -> Self {
         let [_, high, middle, low] = std::process::id().to_be_bytes();
         let nodes =
             [port, port + 1].map(|port| SocketAddr::from(([127, 64 + high, middle, low], port))).into();
-        let settings = vec![("message_bytes_max".into(), message_bytes_max.to_string())];
+        let settings = vec![(option.into(), value.to_string())];
         let options = Options { id, nodes, network: Kind::Hawser, wal: None, tick_ms: 0, settings };
         let (events, inbox) = mpsc::channel();
         let config = Config { id, heartbeat_tick: 1, election_tick: 100_000, ..Default::default() };
         let store = MemStorage::new_with_conf_state((vec![1, 2], vec![]));
         let raft = RawNode::new(&config, store, &slog::Logger::root(slog::Discard, slog::o!())).unwrap();
         let network = Hawser::start(&options, events).unwrap();
-        Member { raft, network, inbox, committed: Vec::new(), heartbeats: 0, large_appends: 0 }
+        let committed = Vec::new();
+        Member { raft, network, inbox, committed, heartbeats: 0, large_appends: 0, entries: 0, rejections: 0 }
     }
 
     /// Handles the events that have arrived, and a tick. A follower that is not `storing` ignores appends.
@@ -45,6 +50,8 @@ impl Member {
                 Event::Message { message, .. } => {
                     self.heartbeats += usize::from(message.msg_type == MessageType::MsgHeartbeat);
                     self.large_appends += usize::from(append_bytes(&message) > LIMIT / 2);
+                    self.entries += message.entries.len();
+                    self.rejections += usize::from(message.reject);
                     if storing || message.msg_type != MessageType::MsgAppend {
                         self.raft.step(message).unwrap();
                     }
@@ -79,7 +86,12 @@ async fn run_until(members: &mut [Member; 2], storing: bool, is_done: impl Fn(&[
 
 /// Returns a leader and a follower with these limits.
 async fn leader_and_follower(port: u16, limits: [usize; 2]) -> [Member; 2] {
-    let mut members = [Member::new(1, port, limits[0]), Member::new(2, port, limits[1])];
+    let option = "message_bytes_max";
+    elect([Member::new(1, port, option, limits[0]), Member::new(2, port, option, limits[1])]).await
+}
+
+/// Makes the first member the leader.
+async fn elect(mut members: [Member; 2]) -> [Member; 2] {
     // A vote waits only for a second for the connection.
     while members[0].raft.raft.leader_id != 1 {
         members[0].raft.campaign().unwrap();
@@ -121,6 +133,63 @@ async fn large_probe_is_not_repeated_for_each_heartbeat() {
         .await;
         // Within the deadline, the append can be repeated twice.
         assert!(members[1].large_appends <= 3, "{} copies", members[1].large_appends);
+    }
+}
+
+#[tokio::test]
+async fn backlog_above_the_queue_crosses_the_link_about_once() {
+    // raft-rs keeps 256 appends in flight, and the queue holds 32 or 16.
+    for (port, bytes) in [(17220, LIMIT / 32), (17222, LIMIT / 16)] {
+        let mut members =
+            elect([1, 2].map(|id| Member::new(id, port, "append_queue_bytes_max", LIMIT))).await;
+        let writes = Vec::from_iter((0..600_u32).map(|number| number.to_be_bytes().repeat(bytes / 4)));
+        // The follower returns, and the leader probes it.
+        members[0].raft.report_unreachable(2);
+        (members[0].rejections, members[1].entries) = (0, 0);
+        let (backlog, later) = writes.split_at(500);
+        backlog.iter().for_each(|data| members[0].raft.propose(Vec::new(), data.clone()).unwrap());
+        for (number, data) in later.iter().enumerate() {
+            members[0].raft.propose(Vec::new(), data.clone()).unwrap();
+            run_until(&mut members, true, |[_, follower]| follower.committed.len() > 5 * number).await;
+        }
+        run_until(&mut members, true, |[_, follower]| follower.committed.len() > writes.len()).await;
+        let [leader, follower] = &members;
+        assert!(follower.committed[1..] == writes);
+        assert!(10 * follower.entries <= 13 * writes.len(), "{} entries have arrived", follower.entries);
+        assert!(leader.rejections > 0, "the queue was never full");
+    }
+}
+
+#[test]
+fn gap_trims_only_its_replica_until_the_leader_goes_back_or_the_follower_is_ahead() {
+    let append = |to, term, index| {
+        let (msg_type, entries) = (MessageType::MsgAppend, vec![Entry::default()].into());
+        Message { msg_type, to, term, index, entries, ..Default::default() }
+    };
+    let is_trimmed = |gaps: &mut AppendGaps, group, mut append: Message| {
+        gaps.trim(group, &mut append);
+        append.entries.is_empty()
+    };
+    let gap_at_9 = || {
+        let mut gaps = AppendGaps::default();
+        for index in [9, 11] {
+            gaps.on_refused((2, 7), Start::of(&append(2, 3, index)).unwrap());
+        }
+        gaps
+    };
+    let mut gaps = gap_at_9();
+    assert!(!is_trimmed(&mut gaps, 8, append(2, 3, 10)));
+    assert!(!is_trimmed(&mut gaps, 7, append(3, 3, 10)));
+    assert!(is_trimmed(&mut gaps, 7, append(2, 3, 10)));
+    for closing in [append(2, 3, 9), append(2, 3, 4), append(2, 4, 12)] {
+        let mut gaps = gap_at_9();
+        assert!(!is_trimmed(&mut gaps, 7, closing));
+        assert!(!is_trimmed(&mut gaps, 7, append(2, 3, 10)));
+    }
+    for (index, reject, stays) in [(9, false, true), (12, true, true), (12, false, false)] {
+        let mut gaps = gap_at_9();
+        gaps.on_response((2, 7), &Message { term: 3, index, reject, ..Default::default() });
+        assert_eq!(is_trimmed(&mut gaps, 7, append(2, 3, 12)), stays, "{index} {reject}");
     }
 }
 

@@ -1,5 +1,6 @@
 //! Connects a node with the other nodes. The id of a replica is the id of its node.
 
+mod append_gaps;
 mod compat_ask;
 mod content;
 mod grpc;
@@ -20,7 +21,8 @@ use std::str::FromStr;
 pub trait Network {
     /// Queues a message until the next flush.
     fn send(&mut self, group: u64, message: Message);
-    /// Sends the queued messages without blocking. Returns the node and the group of each refused one.
+    /// Sends the queued messages without blocking. Returns the node and the group of each refused one that
+    /// Raft must be notified of.
     fn flush(&mut self) -> Vec<(u64, u64)>;
     /// Sets the members of a group. There are none if this node has left it.
     fn set_members(&mut self, group: u64, members: &ConfState);
