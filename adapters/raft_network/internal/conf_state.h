@@ -1,0 +1,43 @@
+#ifndef HAWSER_ADAPTERS_RAFT_NETWORK_INTERNAL_CONF_STATE_H_
+#define HAWSER_ADAPTERS_RAFT_NETWORK_INTERNAL_CONF_STATE_H_
+
+// Reads the ConfState of a port, which is a protobuf class or a plain struct.
+
+#include <vector>
+
+#include "adapters/raft_network/internal/field_names.h"
+#include "transport/types.h"
+
+namespace hawser::raft_network_internal {
+
+// The lists of a ConfState. Ports without joint changes lack the last two.
+struct Configuration {
+  std::vector<NodeId> voters;
+  std::vector<NodeId> learners;
+  std::vector<NodeId> voters_outgoing;
+  std::vector<NodeId> learners_next;
+};
+
+template <typename T>
+inline constexpr bool kIsConfState = kHas<VotersField<T>, T>;
+
+// Returns the ids in a list of `state`, or none if its type lacks that list.
+template <typename Field, typename ConfState>
+std::vector<NodeId> IdsIn(const ConfState& state) {
+  if constexpr (kHas<Field, ConfState>) {
+    const auto& ids = Field::Get(state);
+    return std::vector<NodeId>(ids.begin(), ids.end());
+  } else {
+    return {};
+  }
+}
+
+template <typename ConfState>
+Configuration ConfigurationOf(const ConfState& state) {
+  return {IdsIn<VotersField<ConfState>>(state), IdsIn<field::learners>(state),
+          IdsIn<field::voters_outgoing>(state), IdsIn<field::learners_next>(state)};
+}
+
+}  // namespace hawser::raft_network_internal
+
+#endif  // HAWSER_ADAPTERS_RAFT_NETWORK_INTERNAL_CONF_STATE_H_

@@ -1,0 +1,126 @@
+#ifndef HAWSER_ADAPTERS_RAFT_NETWORK_INTERNAL_PROTOBUF_REST_H_
+#define HAWSER_ADAPTERS_RAFT_NETWORK_INTERNAL_PROTOBUF_REST_H_
+
+// Finds the fields of a protobuf message that the conversion does not know.
+//
+// The lite runtime cannot list the fields of a class. But a message has further fields only if it
+// is larger than its known fields, so only such a message is copied and serialized without them.
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <type_traits>
+
+#include "adapters/raft_network/internal/field_names.h"
+
+namespace hawser::raft_network_internal {
+
+constexpr size_t VarintSize(uint64_t number) {
+  return static_cast<size_t>((63 - __builtin_clzll(number | 1)) * 9 + 73) / 64;
+}
+
+// Returns the size of a field whose value has `bytes` bytes and a length.
+constexpr size_t NestedSize(size_t bytes) { return 1 + VarintSize(bytes) + bytes; }
+
+template <typename Field, typename T>
+using Presence = decltype(Field::IsSet(std::declval<const T&>()));
+
+// The fields of T that the conversion knows, without nested messages.
+template <typename T, typename... Fields>
+class KnownFields {
+ public:
+  // Returns the serialized size of these fields, if they have etcd's types and short tags.
+  static size_t SizeIn(const T& part) { return (SizeOf<Fields>(part) + ...); }
+
+  // Returns true if SizeIn is right for T, which it is not for types such as fixed64.
+  static bool HaveUsualSizes() { return (HasUsualSize<Fields>() && ...); }
+
+  static void Clear(T* part) { (Fields::Clear(part), ...); }
+
+ private:
+  template <typename Field>
+  static size_t SizeOf(const T& part) {
+    const auto& value = Field::Get(part);
+    size_t size = 0;
+    bool is_set = false;
+    if constexpr (std::is_class_v<ValueOf<Field, T>>) {
+      size = NestedSize(value.size());
+      is_set = !value.empty();
+    } else {
+      size = 1 + VarintSize(static_cast<uint64_t>(value));
+      is_set = static_cast<uint64_t>(value) != 0;
+    }
+    if constexpr (kDetected<Presence, Field, T>) is_set = Field::IsSet(part);
+    return is_set ? size : 0;
+  }
+
+  template <typename Field>
+  static bool HasUsualSize() {
+    T part;
+    if constexpr (std::is_integral_v<ValueOf<Field, T>>) SetNumber<Field>(&part, 127);
+    return part.ByteSizeLong() == SizeOf<Field>(part);
+  }
+};
+
+template <typename Message>
+using KnownOfMessage = KnownFields<Message, TypeField<Message>, field::to, field::from, field::term,
+                                   LogTermField<Message>, field::index, field::commit,
+                                   field::reject, RejectHintField<Message>, field::context>;
+template <typename Entry>
+using KnownOfEntry = KnownFields<Entry, TypeField<Entry>, field::term, field::index, field::data>;
+
+// Returns true if the snapshot of `message` has something besides default values.
+template <typename Message>
+bool HasSnapshot(const Message& message) {
+  const auto& metadata = message.snapshot().metadata();
+  if (!message.snapshot().data().empty()) return true;
+  if constexpr (kHas<field::index, std::decay_t<decltype(metadata)>>) {
+    return metadata.index() != 0;
+  } else {
+    return metadata.ByteSizeLong() != 0;
+  }
+}
+
+// Returns the serialized size of `snapshot` if it has nothing but data and metadata.
+template <typename Snapshot>
+size_t KnownSizeOfSnapshot(const Snapshot& snapshot) {
+  const size_t data = KnownFields<Snapshot, field::data>::SizeIn(snapshot);
+  return snapshot.has_metadata() ? data + NestedSize(snapshot.metadata().ByteSizeLong()) : data;
+}
+
+// Returns the serialized further fields of `entry`.
+template <typename Entry>
+std::string RestOfEntry(const Entry& entry) {
+  Entry rest = entry;
+  KnownOfEntry<Entry>::Clear(&rest);
+  return rest.SerializePartialAsString();
+}
+
+// Returns the serialized further fields of `message` and, if `is_snap`, of its snapshot. The
+// snapshot of another message is a further field itself, unless it is empty.
+template <typename Message>
+std::string RestOfMessage(const Message& message, bool is_snap) {
+  Message rest = message;
+  KnownOfMessage<Message>::Clear(&rest);
+  rest.clear_entries();
+  if (is_snap) {
+    rest.mutable_snapshot()->clear_data();
+    rest.mutable_snapshot()->clear_metadata();
+  }
+  if (is_snap ? rest.snapshot().ByteSizeLong() == 0 : !HasSnapshot(rest)) rest.clear_snapshot();
+  return rest.SerializePartialAsString();
+}
+
+// Adds the fields in `rest` to `part`. Returns false if they are malformed.
+template <typename T>
+bool MergeRest(const std::string& rest, T* part) {
+  if (rest.empty()) return true;
+  T parsed;
+  if (!parsed.ParsePartialFromString(rest)) return false;
+  part->MergeFrom(parsed);
+  return true;
+}
+
+}  // namespace hawser::raft_network_internal
+
+#endif  // HAWSER_ADAPTERS_RAFT_NETWORK_INTERNAL_PROTOBUF_REST_H_

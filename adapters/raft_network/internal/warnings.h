@@ -1,0 +1,46 @@
+#ifndef HAWSER_ADAPTERS_RAFT_NETWORK_INTERNAL_WARNINGS_H_
+#define HAWSER_ADAPTERS_RAFT_NETWORK_INTERNAL_WARNINGS_H_
+
+// Writes the log lines of a RaftNetwork.
+
+#include <cstdint>
+#include <map>
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/string_view.h"
+#include "base/log.h"
+#include "transport/options.h"
+
+namespace hawser::raft_network_internal {
+
+// Each RaftNetwork owns one. Must be used on the Raft's thread.
+class Warnings {
+ public:
+  // `options` must outlive this object.
+  explicit Warnings(const Options* options) : options_(options) {}
+
+  void Write(absl::string_view text) const {
+    const LogScope scope(options_->node_id, &options_->log_sink);
+    Log(LogLevel::kWarning, text);
+  }
+
+  void WriteError(const absl::Status& status) const {
+    if (!status.ok()) Write(status.message());
+  }
+
+  // Writes the first and each hundredth line of a kind. There must be few kinds.
+  void Repeat(const std::string& kind, absl::string_view text) {
+    const uint64_t count = ++counts_[kind];
+    if (LogThis(count)) Write(absl::StrCat(text, " (", count, " so far)"));
+  }
+
+ private:
+  const Options* const options_;
+  std::map<std::string, uint64_t> counts_;
+};
+
+}  // namespace hawser::raft_network_internal
+
+#endif  // HAWSER_ADAPTERS_RAFT_NETWORK_INTERNAL_WARNINGS_H_

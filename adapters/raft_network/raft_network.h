@@ -1,0 +1,335 @@
+#ifndef HAWSER_ADAPTERS_RAFT_NETWORK_RAFT_NETWORK_H_
+#define HAWSER_ADAPTERS_RAFT_NETWORK_RAFT_NETWORK_H_
+
+// RaftNetwork connects a C++ port of etcd-raft to Hawser.
+//
+//   hawser::RaftNetwork<raftpb::Message> network({step, unreachable, snapshot_result, removed});
+//   absl::Status status = network.Start(options, addresses);
+//   network.SetMembers(conf_state);
+//   while (running) {
+//     network.Deliver(time_until_next_tick);
+//     ...  // Tick, take the Ready, and store its entries.
+//     network.Send(ready.messages);
+//     ...  // Apply its committed entries, and call SetMembers after each change.
+//   }
+//
+// docs/plug_in.md is the guide, and examples/ready_loop.cc is a whole program.
+
+#include <chrono>
+#include <cstddef>
+#include <functional>
+#include <iterator>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <type_traits>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/string_view.h"
+#include "absl/time/time.h"
+#include "adapters/raft_network/internal/conf_state.h"
+#include "adapters/raft_network/internal/conversion.h"
+#include "adapters/raft_network/internal/inbox.h"
+#include "adapters/raft_network/internal/members.h"
+#include "adapters/raft_network/internal/sender.h"
+#include "adapters/raft_network/internal/snapshots.h"
+#include "adapters/raft_network/internal/struct_check.h"
+#include "adapters/raft_network/internal/type_numbers.h"
+#include "adapters/raft_network/internal/warnings.h"
+#include "transport/transport.h"
+
+namespace hawser {
+
+// The network of one Raft group. Owns the transport, and a queue of what the transport has
+// received. Message is a protobuf class or a plain struct. Fields converts it: protobuf_fields.h
+// and plain_fields.h have the defaults, and describe how to write another conversion.
+//
+// Call Start first, and all methods except Wake on the Raft's thread.
+template <typename Message, typename Fields = raft_network_internal::DefaultFields<Message>>
+class RaftNetwork : private RaftHandler {
+ public:
+  using NodeId = hawser::NodeId;
+
+  // Further messages are dropped, which a Raft tolerates. Options::leased_bytes_max limits the
+  // bytes of the waiting messages, and slows their sender down instead.
+  static constexpr size_t kWaitingMessagesMax = 16384;
+
+  struct Raft {
+    // Only Deliver calls these four functions. They may call all other methods.
+    std::function<void(Message)> step;
+    std::function<void(NodeId)> report_unreachable;
+    std::function<void(NodeId, bool succeeded)> report_snapshot;
+    // Runs once, when this node has left the cluster and the transport has stopped.
+    std::function<void()> on_removed;
+    // Optional, for a Raft with an event loop: must make its thread call Deliver, and not block.
+    // Runs on any thread, until the network is destroyed.
+    std::function<void()> wake = nullptr;
+  };
+
+  explicit RaftNetwork(Raft raft) : raft_(std::move(raft)) {
+    if constexpr (std::is_same_v<Fields, PlainFields<Message>>) {
+      raft_network_internal::RequireKnownFields(Message{});
+    }
+  }
+
+  // Starts the transport. `addresses` has "host:port" of each known member, and can have this node.
+  // `removed` is what removed() has returned before a restart.
+  // Errors: those of Transport::Create, SetPeerOnDemand and Start.
+  absl::Status Start(Options options, const std::map<NodeId, std::string>& addresses,
+                     const std::set<NodeId>& removed = {}) {
+    // Disconnects a former member of whose removal this node does not know.
+    if (options.peer_idle_ms == 0) options.peer_idle_ms = 5000;
+    options_ = std::move(options);
+    auto transport = Transport::Create(options_, this);
+    if (!transport.ok()) return transport.status();
+    transport_ = *std::move(transport);
+    sender_.emplace(transport_.get(), &warnings_);
+    WarnOfTypeNumbers();
+    for (const NodeId node : removed) Remove(node, Cause::kRestored);
+    for (const auto& [node, address] : addresses) {
+      if (absl::Status status = SetPeer(node, address); !status.ok()) return status;
+    }
+    return transport_->Start();
+  }
+
+  // Returns the transport, for the admin server and for Stop.
+  Transport* transport() { return transport_.get(); }
+
+  // Sets or changes the address of a member. Ignores an empty address, that of this node, and that
+  // of a removed member.
+  void SetAddress(NodeId node, const std::string& address) {
+    warnings_.WriteError(SetPeer(node, address));
+  }
+
+  // Takes the Raft's ConfState: at the start, after each applied change, and after each installed
+  // snapshot. A member that has left all its lists is removed: its connections are refused from now
+  // on, and its on_removed runs. Its id cannot be used again.
+  //
+  // Deprecated: a list of ids sets only the voters, and removes nobody.
+  template <typename ConfState = std::vector<NodeId>>
+  void SetMembers(const ConfState& conf_state) {
+    if constexpr (raft_network_internal::kIsConfState<ConfState>) {
+      SetConfiguration(raft_network_internal::ConfigurationOf(conf_state));
+    } else {
+      SetMembers<ConfState>(conf_state, {});
+    }
+  }
+
+  // Returns the ids of the removed members. Store them with each snapshot and pass them to Start,
+  // so that a member that was down during its removal learns of it. Thread-safe.
+  std::set<NodeId> removed() const { return removed_.All(); }
+
+  // Sends a message of any type without blocking. A later Deliver reports a refusal or a loss, and
+  // the log says why a message can never be sent. A snapshot is copied unless you move its message.
+  void Send(const Message& message) { SendAll(&message, &message + 1); }
+  void Send(Message&& message) {
+    SendAll(std::make_move_iterator(&message), std::make_move_iterator(&message + 1));
+  }
+
+  // Sends all messages of a Ready, which is faster than one by one. `messages` is a container of
+  // messages, or of plain or smart pointers to them.
+  template <typename Messages, typename = decltype(std::begin(std::declval<Messages&>()))>
+  void Send(Messages&& messages) {
+    if constexpr (std::is_same_v<Messages, std::vector<Message>>) {
+      SendAll(std::make_move_iterator(messages.begin()), std::make_move_iterator(messages.end()));
+    } else {
+      SendAll(std::begin(messages), std::end(messages));
+    }
+  }
+
+  // Passes everything that has arrived to the Raft. If there is nothing, waits up to `patience`.
+  // If this member has been removed, also waits up to 5 s until its last messages have arrived.
+  void Deliver(std::chrono::nanoseconds patience = {}) {
+    Arrivals arrivals = inbox_.Take(patience);
+    for (const raft_network_internal::SnapshotResult& result : arrivals.results) {
+      if (snapshots_.OnResult(result)) raft_.report_snapshot(result.node, result.succeeded);
+    }
+    for (const NodeId node : arrivals.unreachable) raft_.report_unreachable(node);
+    for (OwnedMessage& each : arrivals.messages) {
+      const OwnedMessage message = std::move(each);  // Releases its memory after the step.
+      Step(message.view());
+    }
+    if (arrivals.snapshot != nullptr) Snapshots::Step(std::move(*arrivals.snapshot), raft_.step);
+    if (arrivals.dropped > 0) {
+      warnings_.Repeat("overflow", absl::StrCat("the Raft is too slow, so its queue has dropped ",
+                                                arrivals.dropped, " messages in an overflow"));
+    }
+    if (!arrivals.removed || std::exchange(ended_, true)) return;
+    // A leader's last messages tell the others of its removal. Until then, they count its vote.
+    transport_->Stop(absl::Seconds(5));
+    raft_.on_removed();
+  }
+
+  // Makes the current Deliver return, or the next one return without waiting. Call it on any
+  // thread, for example after a client has put a proposal into your queue.
+  void Wake() {
+    inbox_.Put([](Arrivals&) {});
+  }
+
+  // --- Deprecated ---
+
+  // Deprecated: pass the ConfState. Sets the members for the verdict, and removes nobody.
+  template <typename Ids = std::vector<NodeId>>
+  void SetMembers(const Ids& voters, const Ids& learners) {
+    ShowMembers({std::vector<NodeId>(std::begin(voters), std::end(voters)),
+                 std::vector<NodeId>(std::begin(learners), std::end(learners)),
+                 {},
+                 {}});
+  }
+
+  // Deprecated: pass the ConfState to SetMembers, because a joint change still needs the members
+  // that it removes. Removes `node` at once, until SetAddress is called for it.
+  void RemoveMember(NodeId node) { Remove(node, Cause::kNamed); }
+
+ private:
+  using Converter = typename raft_network_internal::Successor<Fields>::Type;
+  using Conversion = raft_network_internal::Conversion<Message, Converter>;
+  using Snapshots = raft_network_internal::Snapshots<Message, Converter>;
+  using Arrivals = raft_network_internal::Arrivals<Message>;
+  using Cause = raft_network_internal::RemovedIds::Cause;
+
+  // Only a conversion of the application can translate the numbers.
+  void WarnOfTypeNumbers() {
+    if constexpr (std::is_same_v<Converter, raft_network_internal::DefaultFields<Message>>) {
+      const std::string types = raft_network_internal::MisnumberedTypes<Message>();
+      if (types.empty()) return;
+      warnings_.Write(absl::StrCat("messages can be refused or delayed, because their types lack ",
+                                   "etcd's numbers; translate them in your own Fields: ", types));
+    }
+  }
+
+  absl::Status SetPeer(NodeId node, const std::string& address) {
+    if (node == options_.node_id || address.empty()) return absl::OkStatus();
+    if (removed_.HasCause(node, Cause::kNamed)) removed_.Erase(node);
+    if (removed_.Contains(node)) return absl::OkStatus();
+    return transport_->SetPeerOnDemand(node, {address});
+  }
+
+  void SetConfiguration(const raft_network_internal::Configuration& lists) {
+    for (const NodeId node : departures_.Update(options_.node_id, lists)) {
+      Remove(node, Cause::kDeparted);
+    }
+    // A restored id is not suspicious, because the Raft can replay the time before its removal.
+    for (const GroupMember& member : raft_network_internal::MembersOf(lists)) {
+      if (!removed_.HasCause(member.node, Cause::kDeparted)) continue;
+      warnings_.Write(absl::StrCat("member ", member.node, " is refused, because it was removed ",
+                                   "before; a new member needs a new id"));
+    }
+    ShowMembers(lists);
+  }
+
+  void ShowMembers(const raft_network_internal::Configuration& lists) {
+    if (ended_) return;
+    warnings_.WriteError(transport_->SetMembers(raft_network_internal::kGroup,
+                                                raft_network_internal::MembersOf(lists)));
+    const bool joint = !lists.voters_outgoing.empty();
+    if (!std::exchange(shows_outgoing_, joint) && !joint) return;
+    warnings_.WriteError(transport_->SetMembers(
+        raft_network_internal::kOutgoingGroup,
+        raft_network_internal::MembersOf({lists.voters_outgoing, {}, {}, {}})));
+  }
+
+  void Remove(NodeId node, Cause cause) {
+    removed_.Add(node, cause);
+    if (node == options_.node_id) return PutRemoved();
+    transport_->RemovePeer(node).IgnoreError();  // The node need not be a peer.
+  }
+
+  template <typename Iterator>
+  void SendAll(Iterator each, Iterator end) {
+    sender_->Begin();
+    for (; each != end; ++each) {
+      if constexpr (std::is_base_of_v<Message, std::decay_t<decltype(*each)>>) {
+        static_assert(std::is_reference_v<decltype(*each)>, "the container must hold its messages");
+        Add(*each);
+      } else {
+        Add(**each);
+      }
+    }
+    for (const NodeId node : sender_->Finish()) PutUnreachable(node);
+  }
+
+  // Moves from `message` only if it is an rvalue and a snapshot.
+  template <typename Reference>
+  void Add(Reference&& message) {
+    raft_network_internal::ViewStorage* const storage = sender_->NewStorage();
+    MessageView view = Converter::ViewOf(message, &storage->entries);
+    if (view.type == MessageType::kSnap) {
+      return snapshots_.Send(transport_.get(), Message(std::forward<Reference>(message)));
+    }
+    const absl::Status status = Conversion::AddFurther(message, storage, &view);
+    if (!status.ok()) return sender_->Refuse(view, status.message());
+    sender_->Add(view);
+  }
+
+  void Step(const MessageView& view) {
+    sender_->gaps().OnReceived(view);
+    Message message = Converter::CopyOf(view);
+    if (raft_network_internal::HasUnknownFields(view) &&
+        !Conversion::SetFurther(raft_network_internal::FurtherFieldsIn(view), &message)) {
+      return warnings_.Repeat("further fields",
+                              absl::StrCat("a message of member ", view.from, " is dropped, ",
+                                           "because its further fields cannot be read"));
+    }
+    raft_.step(std::move(message));
+  }
+
+  void PutUnreachable(NodeId node) {
+    inbox_.Put([node](Arrivals& arrivals) { arrivals.unreachable.insert(node); });
+  }
+
+  void PutRemoved() {
+    inbox_.Put([](Arrivals& arrivals) { arrivals.removed = true; });
+  }
+
+  void OnMessage(NodeId, GroupId, const MessageView& view, Lease lease) override {
+    OwnedMessage message(view, std::move(lease));
+    inbox_.Put([&](Arrivals& arrivals) {
+      if (arrivals.messages.size() < kWaitingMessagesMax) {
+        arrivals.messages.push_back(std::move(message));
+      } else {
+        ++arrivals.dropped;
+      }
+    });
+  }
+
+  void OnUnreachable(NodeId node, const LossReport&) override { PutUnreachable(node); }
+
+  std::unique_ptr<ContentWriter> OnSnapshot(NodeId, GroupId, const MessageView& view) override {
+    return snapshots_.Receive(view);
+  }
+
+  void OnSnapshotResumed(NodeId, GroupId, const MessageView& view) override {
+    snapshots_.Resume(view);
+  }
+
+  bool IsRemoved(NodeId node) override { return removed_.Contains(node); }
+
+  // Hawser logs the other reasons, which an operator must correct.
+  void OnRefused(NodeId, CloseReason reason, absl::string_view) override {
+    if (reason == CloseReason::kPeerRemoved) PutRemoved();
+  }
+
+  const Raft raft_;
+  Options options_;
+  raft_network_internal::Warnings warnings_{&options_};
+  raft_network_internal::Inbox<Message> inbox_{raft_.wake};
+  Snapshots snapshots_{&inbox_, &warnings_};
+  std::optional<raft_network_internal::Sender> sender_;  // Exists after Start.
+  raft_network_internal::Departures departures_;
+  raft_network_internal::RemovedIds removed_;
+  bool shows_outgoing_ = false;  // The transport has the group of the outgoing voters.
+  bool ended_ = false;           // on_removed has run.
+
+  // Is destroyed first, because its callbacks use the other members.
+  std::unique_ptr<Transport> transport_;
+};
+
+}  // namespace hawser
+
+#endif  // HAWSER_ADAPTERS_RAFT_NETWORK_RAFT_NETWORK_H_
