@@ -24,6 +24,7 @@ DESCRIPTIONS = {
     "hawser-admin": "The admin server of Hawser",
     "hawser-c": "Hawser for C, Go, Rust, Java and other languages",
     "hawser-raft": "C-Raft over Hawser, for C",
+    "hawser-raft-network": "Hawser for C++ ports of etcd-raft",
     "hawser-raftpb": "Hawser for programs that use hawser.raftpb messages",
 }
 
@@ -56,6 +57,7 @@ def shared_packages(layout: Layout) -> dict[str, Fields]:
         "hawser-c": {"Libs": f"{search} -lhawser_c"},
         "hawser-raft": {"Requires": "raft libuv", "Requires.private": "hawser",
                         "Libs": f"{search} -lhawser_raft"},
+        "hawser-raft-network": {"Requires": "hawser"},
         "hawser-raftpb": {"Requires": "hawser protobuf", "Libs": "${libdir}/libhawser_raftpb.a"},
     }
 
@@ -97,6 +99,7 @@ def static_packages(layout: Layout) -> dict[str, Fields]:
         "hawser-c": static_c_package(with_admin="hawser-admin" not in layout.missing),
         "hawser-raft": {"Requires": "hawser-static raft libuv",
                         "Libs": "${libdir}/libhawser_raft.a -lstdc++ -lm"},
+        "hawser-raft-network": {"Requires": "hawser-static"},
         "hawser-raftpb": {"Requires": "hawser-static protobuf",
                           "Libs": "${libdir}/libhawser_raftpb.a"},
     }

@@ -40,8 +40,8 @@ endfunction()
 # hawser_stage_headers(ROOT...): creates the target hawser_headers. It copies these headers, and
 # those that they include, to hawser_include, in which all paths begin with hawser/.
 function(hawser_stage_headers)
-  hawser_glob(headers adapters/c/*.h adapters/libraft/*.h adapters/nuraft/*.h admin/*.h base/*.h
-    codec/*.h transport/*.h)
+  hawser_glob(headers adapters/c/*.h adapters/libraft/*.h adapters/nuraft/*.h
+    adapters/raft_network/*.h admin/*.h base/*.h codec/*.h transport/*.h)
   list(APPEND headers ${hawser_generated}/raftpb/hawser_raftpb.pb.h)
   list(TRANSFORM headers PREPEND --header= OUTPUT_VARIABLE header_arguments)
   list(TRANSFORM ARGN PREPEND --root= OUTPUT_VARIABLE root_arguments)
