@@ -104,10 +104,11 @@ class BazelWorkspaceTest(ProjectTest):
         self.make_project("Bazel 4.2")
         self.append("BUILD.bazel", section("Your messages with Bazel").split("```")[1]
                     .partition("\n")[2])
-        self.append("BUILD.bazel", 'cc_library(name = "member", srcs = ["member.cc"], '
-                                   'deps = [":raft_proto", "@hawser//admin"])')
+        self.append("BUILD.bazel", 'cc_library(name = "member", srcs = ["member.cc"], deps = ['
+                                   '":raft_proto", "@hawser//:raft_network", "@hawser//admin"])')
         self.append("raft.proto", 'syntax = "proto3"; message Entry { bytes data = 1; }')
-        for header in ("hawser/admin/admin_server.h", "admin/admin_server.h", "raft.pb.h"):
+        for header in ("hawser/adapters/raft_network/raft_network.h", "hawser/admin/admin_server.h",
+                       "admin/admin_server.h", "raft.pb.h"):
             self.append("member.cc", f'#include "{header}"\n')
         self.bazel("build", "--output_groups=compilation_outputs", "//:member", "//:raft_proto")
 
