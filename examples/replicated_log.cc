@@ -17,9 +17,7 @@
 //   hawser-card restore card    # RDMA returns within about 30 s.
 
 #include <algorithm>
-#include <condition_variable>
 #include <cstdlib>
-#include <deque>
 #include <iostream>
 #include <map>
 #include <memory>
@@ -180,29 +178,29 @@ class Follower : public Replica {
   using Replica::Replica;
 
   void Run() override {
-    while (true) HandleAppend(Take().view());
+    while (true) {
+      // Runs the event loop until a callback has run, so that a message wakes only this thread.
+      // While this thread is away for long, the transport's thread runs the callbacks.
+      transport_->Poll(absl::InfiniteFuture());
+      for (const hawser::OwnedMessage& append : TakeInbox()) HandleAppend(append.view());
+    }
   }
 
   void OnMessage(NodeId, hawser::GroupId, const MessageView& message,
                  hawser::Lease lease) override {
     if (message.type != MessageType::kApp) return;
     hawser::OwnedMessage owned(message, std::move(lease));  // `message` ends with this call.
-    std::unique_lock<std::mutex> lock(mutex_);
+    const std::lock_guard<std::mutex> lock(mutex_);
     inbox_.push_back(std::move(owned));
-    lock.unlock();  // Otherwise the woken thread would first wait for the mutex.
-    arrived_.notify_one();
   }
 
   // The response to the next heartbeat replaces any that were lost.
   void OnUnreachable(NodeId, const hawser::LossReport&) override {}
 
  private:
-  hawser::OwnedMessage Take() {
-    std::unique_lock<std::mutex> lock(mutex_);
-    arrived_.wait(lock, [this] { return !inbox_.empty(); });
-    hawser::OwnedMessage message = std::move(inbox_.front());
-    inbox_.pop_front();
-    return message;
+  std::vector<hawser::OwnedMessage> TakeInbox() {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    return std::exchange(inbox_, {});
   }
 
   void HandleAppend(const MessageView& append) {
@@ -223,8 +221,7 @@ class Follower : public Replica {
   }
 
   std::mutex mutex_;  // Protects only the inbox.
-  std::condition_variable arrived_;
-  std::deque<hawser::OwnedMessage> inbox_;
+  std::vector<hawser::OwnedMessage> inbox_;
 };
 
 void Check(const absl::Status& status) {
@@ -245,6 +242,7 @@ int main(int argc, char** argv) {
   options.listen_address = words[id] + ":7001";
   // A real card is found at listen_address. With this option, /health fails if RDMA is missing.
   if (std::getenv("HAWSER_CARD") != nullptr) options.rdma_listen_address = "192.0.2.1:0";
+  options.loop_mode = hawser::LoopMode::kShared;  // Lets the followers wait in Poll.
   options.merge_runs = true;  // Is safe, because a response confirms all entries up to its index.
   admin.listen_address = words[id] + ":7101";
   admin.http_address = words[id] + ":7201";

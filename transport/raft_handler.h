@@ -35,10 +35,10 @@ enum class UnknownPeerVerdict : uint8_t {
 
 // Receives the messages and events of one Transport. Implemented by the application.
 //
-// All callbacks run on one thread, one at a time: the thread of the event loop, or in
-// LoopMode::kPoll the thread inside Poll. Callbacks must not block. Work that takes long belongs
-// into a queue of the application. Callbacks can call every method of Transport; Stop and
-// RemovePeer take effect at the end of the turn.
+// The callbacks run one at a time, on the thread that runs the event loop: a thread of the
+// transport, or one inside Transport::Poll (see LoopMode). Callbacks must not block. Work that
+// takes long belongs into a queue of the application. Callbacks can call every method of Transport;
+// Stop and RemovePeer take effect at the end of the turn.
 //
 // The handler must not be destroyed before the transport has stopped.
 class RaftHandler {

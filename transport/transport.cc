@@ -248,7 +248,6 @@ absl::StatusOr<std::unique_ptr<Transport>> Transport::Create(const Options& opti
   own.memory_bytes_max = own.memory_bytes_max_or_default();
   absl::StatusOr<Links> links = MakeLinks(own);
   if (!links.ok()) return links.status();
-  links->grpc->set_app_dial([handler](const DialRequest& dial) { return handler->OnDial(dial); });
   if (own.tls_optional) {
     Log(LogLevel::kWarning, "tls_optional is set, so connections in plain text are accepted");
   }
@@ -257,6 +256,10 @@ absl::StatusOr<std::unique_ptr<Transport>> Transport::Create(const Options& opti
     return absl::ResourceExhaustedError("cannot start a thread for the option compression");
   }
   Node* const node = &impl->node;
+  impl->links.grpc->set_app_dial([node, handler](const DialRequest& dial) {
+    node->core().turn()->NoteCallback();
+    return handler->OnDial(dial);
+  });
   if (NeedsWatchdog(own) && !impl->watchdog.Start([node] { return node->ShowLife(); })) {
     Log(LogLevel::kWarning,
         "there is no thread or file descriptor left for signs of life; with fast_election, a "
@@ -423,8 +426,9 @@ absl::StatusOr<std::unique_ptr<MemoryRegistration>> Transport::RegisterMemory(
 }
 
 ABSL_ATTRIBUTE_HOT int Transport::Poll(absl::Time deadline) {
-  if (impl_->options.loop_mode != LoopMode::kPoll) return -1;
-  return impl_->node.Turn(ToMonotonicNs(deadline));
+  const LoopMode mode = impl_->options.loop_mode;
+  if (mode == LoopMode::kPoll) return impl_->node.Turn(ToMonotonicNs(deadline));
+  return mode == LoopMode::kShared ? impl_->node.Poll(ToMonotonicNs(deadline)) : -1;
 }
 
 bool Transport::PollOnce() {
@@ -432,7 +436,7 @@ bool Transport::PollOnce() {
 }
 
 bool Transport::SendTogether(absl::FunctionRef<void()> send) {
-  return impl_->node.SendTogether(send);
+  return impl_->options.loop_mode == LoopMode::kPoll && impl_->node.SendTogether(send);
 }
 
 void Transport::Wake() {

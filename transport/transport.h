@@ -53,11 +53,11 @@ using MemoryCharge = std::shared_ptr<void>;
 // Sends and receives the Raft messages of one node.
 //
 // A process has one Transport for each node id, usually one in total. The application creates and
-// owns it. The Transport owns its sockets, its buffers and, in LoopMode::kThread, the thread of its
-// event loop. docs/architecture.md lists the threads for work that can block.
+// owns it. The Transport owns its sockets, its buffers and, except in LoopMode::kPoll, a thread for
+// its event loop. docs/architecture.md lists the threads for work that can block.
 //
-// Threads: every method can be called on any thread unless its comment says otherwise. All
-// callbacks run on one thread, one at a time. In LoopMode::kPoll this is the thread inside Poll.
+// Threads: every method can be called on any thread unless its comment says otherwise. The
+// callbacks run one at a time, on the thread that runs the event loop (see LoopMode).
 //
 // Guarantees (docs/architecture.md has the full list):
 // - Messages of one group that are sent to one node in one lane arrive in order, unchanged, and at
@@ -84,7 +84,8 @@ class Transport {
   Transport& operator=(const Transport&) = delete;
 
   // Starts to connect to peers, to accept connections and to run callbacks. Can be called once.
-  // Errors: FailedPrecondition, ResourceExhausted (there is no thread; the transport has stopped).
+  // Errors: FailedPrecondition, ResourceExhausted (there is no thread or file descriptor; the
+  // transport has stopped).
   absl::Status Start();
 
   // Refuses new messages, waits until all accepted messages are acknowledged or `patience` has
@@ -298,13 +299,20 @@ class Transport {
   // registrations, or no device accepts the memory).
   absl::StatusOr<std::unique_ptr<MemoryRegistration>> RegisterMemory(absl::Span<char> memory);
 
-  // --- Running the event loop (LoopMode::kPoll) ---
+  // --- Running the event loop (LoopMode::kPoll and LoopMode::kShared) ---
 
   // Runs callbacks, sends queued messages, and returns the number of events that were handled. If
   // there is nothing to do, waits until `deadline`; absl::InfinitePast() means not to wait.
   // Different threads can call Poll, one at a time. Returns -1 without doing anything if another
   // thread is inside Poll, or in LoopMode::kThread. With Options::fast_election, a thread of the
   // transport sends keepalives while the next call is late (docs/elections.md).
+  //
+  // In LoopMode::kShared, call Poll instead of waiting on a condition variable, and without holding
+  // a lock that a callback takes. It returns 1 when a callback has run on any thread, or Wake was
+  // called, since this thread's last call. So nothing is missed between a look at the application's
+  // queue and Poll. It can also return 1 without such a cause. It returns 0 at `deadline`, and does
+  // not wait before Start, after Stop or inside a callback. Any number of threads can call it, and
+  // none has to: the transport's thread takes over after 2 ms, or at once if that is faster.
   int Poll(absl::Time deadline);
 
   // Like Poll without waiting, for applications that watch WaitFd. Returns true if work may be
@@ -313,17 +321,18 @@ class Transport {
   // Also returns true while the transport polls (Options::spin_us, RDMA), which can go on as long
   // as the traffic does. So let the other work of the thread run between two calls. If WaitFd was
   // called and another thread is sending, can return false without a turn; a new event follows.
+  // Does nothing except in LoopMode::kPoll.
   bool PollOnce();
 
   // Makes the current Poll return, or the next Poll return without waiting. Use it if other threads
   // have work for the polling thread. After Stop, each call causes a new event of WaitFd, which
-  // then stays readable.
+  // then stays readable. In LoopMode::kShared, this applies to each thread that calls Poll.
   void Wake();
 
   // Returns a file descriptor that is readable when Poll has work, which includes timers and
   // messages that were sent between two calls of Poll. An application can watch the descriptor in
   // its own poll, epoll or libuv loop, and call Poll(absl::InfinitePast()) whenever it is readable.
-  // The transport owns the descriptor. Returns -1 in LoopMode::kThread.
+  // The transport owns the descriptor. Returns -1 except in LoopMode::kPoll.
   int WaitFd();
 
   // --- Status ---
@@ -350,8 +359,8 @@ class Transport {
 
   // Calls `send`, which can call Send any number of times, and sends these messages before it
   // returns, instead of in the next Poll. Returns false without calling `send` if another thread
-  // uses the event loop or waits for it, or in LoopMode::kThread. Then call Send: that thread sends
-  // the messages. Callbacks other than OnMessage can run.
+  // uses the event loop or waits for it, or if the mode is not LoopMode::kPoll. Then call Send:
+  // that thread sends the messages. Callbacks other than OnMessage can run.
   bool SendTogether(absl::FunctionRef<void()> send);
 
   // Returns how many bytes of payload fit into a message with `entries` entries to `node`, or -1 if

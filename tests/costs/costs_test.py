@@ -40,11 +40,11 @@ def measure() -> list[Dump]:
             authority.issue(Path(scratch, str(node)), node, "127.0.0.1")
         environment = {"PATH": os.environ["PATH"], "LD_LIBRARY_PATH": f"{prefix}/lib"}
         dumps = []
-        for variant in ("card", "card_thread", "card_tls"):
+        for variant in ("card", "card_thread", "card_tls", "card_shared"):
             card = {"LD_PRELOAD": os.path.abspath("tools/card/libhawser_card.so"),
                     "HAWSER_CARD": tempfile.mkdtemp(dir=scratch)}
             dumps += callgrind.count(program, variant, scratch, {**environment, **card})
-        for variant in ("c++", "c", "c_turn", "thread", "other_thread", "tls"):
+        for variant in ("c++", "c", "c_turn", "thread", "other_thread", "tls", "shared"):
             dumps += callgrind.count(program, variant, scratch, environment)
         return dumps
 

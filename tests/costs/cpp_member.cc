@@ -1,6 +1,8 @@
 #include <unistd.h>
 
+#include <atomic>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "hawser/transport/transport.h"
@@ -20,6 +22,7 @@ class CppMember : public Member, private hawser::RaftHandler {
     Check(created.ok(), created.status().ToString());
     transport_ = *std::move(created);
     Check(transport_->Start().ok(), "Start");
+    while (options.loop_mode == hawser::LoopMode::kShared && !has_loop_) AskForLoop();
     out_.from = options.node_id;
     out_.term = 1;
   }
@@ -33,7 +36,13 @@ class CppMember : public Member, private hawser::RaftHandler {
   }
 
   void Turn(bool counted) override {
-    if (options_.loop_mode == hawser::LoopMode::kPoll) {
+    if (options_.loop_mode == hawser::LoopMode::kShared) {
+      const Counting counting(counted);
+      transport_->Poll(absl::InfinitePast());
+      SendAppends();
+      // A single append was written inside Send.
+      if (log.depth > 1) transport_->Poll(absl::InfinitePast());
+    } else if (options_.loop_mode == hawser::LoopMode::kPoll) {
       const Counting counting(counted);
       SendAppends();
       transport_->Poll(absl::InfinitePast());
@@ -44,11 +53,24 @@ class CppMember : public Member, private hawser::RaftHandler {
   }
 
  private:
+  // The transport's thread leaves the loop to a thread that waits in Poll while a callback runs. It
+  // never takes the loop back, because the clock stands still.
+  void AskForLoop() {
+    std::thread caller([this] {
+      usleep(1000);
+      // The call is refused, but its callback runs in the event loop.
+      transport_->Call(/*node=*/0, "none", "", absl::InfiniteFuture(),
+                       [this](const hawser::CallResult&) { has_loop_ = gettid() == getpid(); });
+    });
+    transport_->Poll(absl::InfiniteFuture());
+    caller.join();
+  }
+
   // A member that connects before it has opened its devices announces them with a later timer. The
   // other link would carry keepalives meanwhile, which shift its completions and so its counts.
   void LookAtDevices() {
     usleep(1000);
-    if (options_.loop_mode == hawser::LoopMode::kPoll) transport_->Poll(absl::InfinitePast());
+    if (options_.loop_mode != hawser::LoopMode::kThread) transport_->Poll(absl::InfinitePast());
     const std::vector<hawser::PeerStatus> peers = transport_->Describe().peers;
     has_opened_devices_ =
         !peers.empty() && peers[0].rdma_text.find("being opened") == std::string::npos;
@@ -105,6 +127,7 @@ class CppMember : public Member, private hawser::RaftHandler {
   const hawser::Options options_;
   const Sender sender_;
   bool has_opened_devices_ = options_.link_policy != hawser::LinkPolicy::kRdma;
+  std::atomic<bool> has_loop_{false};
   LoopGate gate_;
   std::unique_ptr<hawser::Transport> transport_;
   hawser::MessageView out_;

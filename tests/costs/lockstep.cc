@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "tests/costs/counting.h"
 #include "tests/costs/member.h"
@@ -34,20 +35,22 @@ std::unique_ptr<Member> MakeMember(const std::string& variant, uint64_t id) {
     options.loop_mode = hawser::LoopMode::kThread;
     options.tuning.rdma_spin_us_max = 0;  // Polling would not end while the clock stands still.
   }
+  const bool shared = variant == "shared" || variant == "card_shared";
+  if (shared) options.loop_mode = hawser::LoopMode::kShared;
   if (variant == "tls" || variant == "card_tls") {
     options.tls_certificate_file = absl::StrCat(id, "/cert.pem");
     options.tls_key_file = absl::StrCat(id, "/key.pem");
     options.tls_ca_file = absl::StrCat(id, "/ca.pem");
   }
-  if (variant == "card" || variant == "card_thread" || variant == "card_tls") {
+  if (absl::StartsWith(variant, "card")) {
     options.link_policy = hawser::LinkPolicy::kRdma;
     options.rdma_listen_address = "192.0.2.1:0";  // Exists only on the card (tools/card/card.h).
     options.allow_insecure_network = variant != "card_tls";
   } else {
-    Check(variant == "c++" || variant == "tls" || options.loop_mode == hawser::LoopMode::kThread,
+    Check(variant == "c++" || variant == "tls" || options.loop_mode != hawser::LoopMode::kPoll,
           "unknown variant " + variant);
   }
-  return MakeCppMember(options, other_thread ? Sender::kOther : Sender::kLoop);
+  return MakeCppMember(options, other_thread || shared ? Sender::kOther : Sender::kLoop);
 }
 
 // Three connected members. They are never stopped, because a stop waits for the clock.

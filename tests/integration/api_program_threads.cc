@@ -246,7 +246,7 @@ void ActingNode::Connect(ActingNode* other) {
       transport_->AddPeer(other->options_.node_id, {other->transport_->listen_address()}).ok());
   EXPECT_TRUE(transport_->PinLink(other->options_.node_id, TestedLink()).ok());
   EXPECT_TRUE(transport_->Start().ok());
-  if (options_.loop_mode == LoopMode::kPoll) threads_.emplace_back([this] { RunThread(true); });
+  if (options_.loop_mode != LoopMode::kThread) threads_.emplace_back([this] { RunThread(true); });
 }
 
 void ActingNode::Begin() {
@@ -260,6 +260,8 @@ void ActingNode::RunThread(bool polls) {
   while (!threads_end_) {
     if (polls) {
       transport_->Poll(absl::Now() + absl::Milliseconds(dice.Below(3)));
+      // In this mode, the thread that polls has a path of its own for messages and calls.
+      if (options_.loop_mode == LoopMode::kShared && dice.Percent(50)) Act();
     } else if (!ending_) {
       Act();
       absl::SleepFor(absl::Microseconds(dice.Below(500 * thread_count_)));
@@ -557,7 +559,8 @@ Options RandomOptions(NodeId node, uint32_t seed) {
   options.peer_silent_ms = 60000;  // The threads compete for cores.
   options.compression = shared.Percent(30) ? Compression::kOn : Compression::kOff;
   if (shared.Percent(25)) options.compression = Compression::kStream;
-  options.loop_mode = (shared.Next() >> node & 1) != 0 ? LoopMode::kPoll : LoopMode::kThread;
+  constexpr LoopMode kModes[] = {LoopMode::kThread, LoopMode::kPoll, LoopMode::kShared};
+  options.loop_mode = kModes[(shared.Next() >> 8 * node) % 3];
   if (shared.Percent(25)) {
     static const auto* const ca = new TestCa;
     WriteCertificates(ca->IssueNode(node), absl::StrCat("threads", node), &options);

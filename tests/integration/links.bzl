@@ -1,33 +1,53 @@
-"""Runs one test program on gRPC and on the emulated RDMA card (tested_link.h)."""
+"""Runs one test program on gRPC and on the emulated RDMA card (tested_link.h).
+
+Each of these tests runs a second time in LoopMode::kShared (shared_loop_environment.cc).
+"""
 
 load("//build_defs:cc.bzl", "hawser_cc_test")
 load("//build_defs:joined.bzl", "renamed_program_test")
 
-_DEPS = [":card_environment", ":tested_link"]
+_DEPS = [":card_environment", ":shared_loop_environment", ":tested_link"]
 _ON_CARD = {"HAWSER_TEST_LINK": "card"}
+_SHARED = {"HAWSER_TEST_LOOP": "shared"}
 
-def both_links_test(name, deps, not_on_card = [], size = "small", tags = [], **kwargs):
-    """Creates the test x_test for gRPC, and x_card_test, which runs its program on the card.
+def _variant(program, suffix, env, left_out, size, tags):
+    """Creates x_SUFFIX_test, which runs the program of x_test without the cases in `left_out`."""
+    renamed_program_test(
+        name = program[:-len("test")] + suffix + "_test",
+        size = size,
+        args = ["--gtest_filter=-" + ":".join(["*.%s*" % case for case in left_out])],
+        env = env,
+        program = program,
+        program_name = program,
+        tags = tags,
+    )
+
+def both_links_test(
+        name,
+        deps,
+        not_on_card = [],
+        shared = True,
+        size = "small",
+        tags = [],
+        **kwargs):
+    """Creates x_test for gRPC, x_card_test for the card, x_shared_test and x_card_shared_test.
 
     Args:
       name: name of the test for gRPC.
       deps: dependencies.
       not_on_card: the names of the cases that connect no nodes, or are about gRPC links.
-      size: the size of both tests.
-      tags: the tags of both tests.
+      shared: False if the program chooses the modes of its nodes itself.
+      size: the size of the tests.
+      tags: the tags of the tests.
       **kwargs: passed to hawser_cc_test.
     """
     hawser_cc_test(name = name, size = size, tags = tags, deps = deps + _DEPS, **kwargs)
-    renamed_program_test(
-        name = name[:-len("test")] + "card_test",
-        size = size,
-        args = ["--gtest_filter=-" + ":".join(["*.%s*" % case for case in not_on_card])],
-        env = _ON_CARD,
-        program = name,
-        program_name = name,
-        tags = tags,
-    )
+    _variant(name, "card", _ON_CARD, not_on_card, size, tags)
+    if shared:
+        _variant(name, "shared", _SHARED, [], size, tags)
+        _variant(name, "card_shared", dict(_ON_CARD, **_SHARED), not_on_card, size, tags)
 
-def card_test(name, deps, **kwargs):
-    """A hawser_cc_test that runs only on the card."""
-    hawser_cc_test(name = name, env = _ON_CARD, deps = deps + _DEPS, **kwargs)
+def card_test(name, deps, size = "small", **kwargs):
+    """Creates x_test, which runs only on the card, and x_shared_test."""
+    hawser_cc_test(name = name, size = size, env = _ON_CARD, deps = deps + _DEPS, **kwargs)
+    _variant(name, "shared", dict(_ON_CARD, **_SHARED), [], size, kwargs.get("tags", []))

@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <cstdlib>
 #include <fstream>
 #include <string>
 #include <thread>
@@ -27,6 +28,12 @@ int64_t WritesOfThisThread() {
   }
   ADD_FAILURE() << "the kernel does not count writes";
   return 0;
+}
+
+TEST_F(SleepingLoopTest, NodesShareTheirLoopExactlyInTheSharedVariantsOfTheTests) {
+  Open(LoopMode::kThread);
+  ASSERT_TRUE(raft_a_.WaitFor([&](const Recorded& seen) { return !seen.up.empty(); }));
+  EXPECT_EQ(a_->Poll(absl::InfinitePast()) != -1, std::getenv("HAWSER_TEST_LOOP") != nullptr);
 }
 
 TEST_F(SleepingLoopTest, MessageToIdlePeerDoesNotWakeTheLoop) {

@@ -32,11 +32,13 @@ void Elections::OnFinding(NodeId node, const Finding& finding) {
   voter_.OnFinding(node, finding);
   WakeForVoter();
   NoteChange(node, /*relinked=*/false);
+  turn_->NoteCallback();
   handler_->OnEvidence(node, finding.evidence, finding.incarnation);
 }
 
 void Elections::PassLosses(const std::vector<LeaderLoss>& losses) const {
   for (const LeaderLoss& loss : losses) {
+    turn_->NoteCallback();
     if (turn_->members().Votes(loss.group)) handler_->OnLeaderLost(loss);
   }
 }
@@ -51,6 +53,7 @@ void Elections::OnProcessChange(NodeId node, const ProcessChange& change) {
 void Elections::OnUnwatched(NodeId node, uint64_t incarnation) {
   // The application must not go on to treat the node as absent.
   if (voter_.IsAbsent(node)) OnFinding(node, {Evidence::kHeard, incarnation, now_ns()});
+  turn_->NoteCallback();
   handler_->OnUnwatched(node, incarnation);
 }
 
@@ -231,6 +234,7 @@ void Elections::Campaign(Vacancy* vacancy) {
     Log(LogLevel::kInfo, absl::StrCat("this node campaigns in group ", lost.group,
                                       ": a majority has lost the leader of term ", lost.term));
   }
+  turn_->NoteCallback();
   handler_->OnCampaign(lost.group, lost.term);
 }
 

@@ -50,7 +50,10 @@ Core::Core(const NodeParts& parts, const Options& options, PeerDirectory* direct
   shared_.sessions = &sessions_;
   shared_.elections = &elections_;
   shared_.admit = [this](const Hello& hello) { return Admit(hello); };
-  shared_.on_process_ended = [this](NodeId node) { transfers_->OnCallerEnded(node); };
+  shared_.on_process_ended = [this](NodeId node) {
+    turn_.NoteCallback();  // Its readers and writers end.
+    transfers_->OnCallerEnded(node);
+  };
   if (options.link_policy == LinkPolicy::kGrpc) {
     shared_.rdma_obstacle = LinkReason::kGrpcOnly;
     shared_.rdma = nullptr;
@@ -105,6 +108,7 @@ void Core::RemovePeer(AdmissionControl* admission) {
   idle_.erase(admission->node());
   if (admission->peer == nullptr) return;
   // A node that may be added again soon is refused as unknown_peer, and not as peer_removed.
+  turn_.NoteCallback();
   const bool left = shared_.handler->IsRemoved(admission->node());
   DeletePeer(admission, left ? CloseReason::kPeerRemoved : CloseReason::kUnknownPeer,
              "the node was removed from the peers");
@@ -213,6 +217,7 @@ void Core::PaceDials() {
 }
 
 CloseReason Core::Admit(const Hello& hello) {
+  turn_.NoteCallback();
   if (shared_.handler->IsRemoved(hello.node_id)) return CloseReason::kPeerRemoved;
   if (shared_.FindPeer(hello.node_id) != nullptr) return CloseReason::kNone;
   if (!stopped_ && idle_.contains(hello.node_id)) {
@@ -297,7 +302,7 @@ ABSL_ATTRIBUTE_HOT void Core::FinishTurn(bool has_read) {
 }
 
 inline void Core::ReleaseAndSend() {
-  if (has_due_holds()) shared_.messages->ReleaseHolds();
+  if (has_due_holds()) shared_.ReleaseHolds();
   for (size_t i = 0; i < shared_.dirty.size(); ++i) {
     shared_.dirty[i]->dirty = false;
     shared_.dirty[i]->Pump();
@@ -362,6 +367,15 @@ void Core::TrimMemory() {
     turn_.WakeAt(turn_.now_ns() + kMs);
   }
   ReleaseIdleBlocks(kIdleBlockNs);
+}
+
+void Core::WriteOpenFrames(size_t first_peer) {
+  for (size_t i = first_peer; i < shared_.dirty.size(); ++i) shared_.dirty[i]->WriteOpenFrames();
+}
+
+bool Core::HasUnwritten() const {
+  return std::any_of(shared_.dirty.begin(), shared_.dirty.end(),
+                     [](const Peer* peer) { return peer->HasUnwritten(); });
 }
 
 bool Core::IsQuiet() const {

@@ -134,6 +134,12 @@ class Core {
   LinkEvents* OnAccepted(Link* link) { return stopped_ ? nullptr : sessions_.Accept(link); }
   // Counts a connection that has ended before it became a link.
   void CountRefused(CloseReason reason) { sessions_.CountRefused(reason); }
+  // Returns how many peers have got something to send since the last FinishTurn.
+  size_t busy_peers() const { return shared_.dirty.size(); }
+  // Calls Peer::WriteOpenFrames for these peers, except for the `first_peer` earliest ones.
+  void WriteOpenFrames(size_t first_peer);
+  // Returns true if Peer::HasUnwritten is true for one of these peers.
+  bool HasUnwritten() const;
   // Returns true if no message is queued or in flight.
   bool IsQuiet() const;
   // Implements TransferTable::RoundTrip.
@@ -155,7 +161,7 @@ class Core {
   void Shutdown();
   // Releases Holds until none is due. REQUIRES: no message is accepted any more.
   void ReleaseAllHolds() {
-    while (has_due_holds()) shared_.messages->ReleaseHolds();
+    while (has_due_holds()) shared_.ReleaseHolds();
   }
 
   // Changes nothing before Start and after Shutdown, when several threads may call it.

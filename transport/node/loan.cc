@@ -47,7 +47,7 @@ Loan::Loan(const Clock* clock) : clock_(clock) {
   sigemptyset(&borrower_mask_);
 }
 
-void Loan::SetLender() { lender_rank_.store(RankOfThisThread()); }
+void Loan::SetLender() { lender_rank_.store(RecentRankOfThisThread(), std::memory_order_relaxed); }
 
 bool Loan::TryBorrow() {
   State state = state_.load(std::memory_order_acquire);

@@ -1,7 +1,7 @@
 #ifndef HAWSER_TRANSPORT_NODE_LOAN_H_
 #define HAWSER_TRANSPORT_NODE_LOAN_H_
 
-// Loan lends the state of the event loop to another thread while the loop's own thread sleeps.
+// Loan lends the state of the event loop to another thread while the loop thread sleeps.
 
 #include <atomic>
 #include <csignal>

@@ -4,6 +4,7 @@
 // Loop is the event loop of a node.
 
 #include <atomic>
+#include <cstddef>
 #include <cstdint>
 #include <thread>
 
@@ -13,6 +14,8 @@
 #include "transport/link/link.h"
 #include "transport/node/core.h"
 #include "transport/node/loan.h"
+#include "transport/node/loop_owner.h"
+#include "transport/node/sharing_policy.h"
 #include "transport/node/spinner.h"
 #include "transport/options.h"
 #include "transport/stream/backlog.h"
@@ -20,7 +23,7 @@
 
 namespace hawser {
 
-// Runs a Core turn by turn, in the threads of the application or in its own thread.
+// Runs a Core turn by turn, in the threads of the application, in its own thread, or in both.
 //
 // Each node has one instance. A turn handles messages and commands of other threads, sends what is
 // due, handles the events of links, and sends what these have caused. Only the Loop reads the clock
@@ -36,7 +39,7 @@ class Loop final : public LoopThread, public LinkAcceptor {
   ~Loop() override;
 
   // Makes the calling thread the loop thread until it calls Leave. Returns false if there is
-  // another loop thread. LoopMode::kPoll only. Must not be called on the loop thread.
+  // another loop thread. Not for LoopMode::kThread. Must not be called on the loop thread.
   bool TryEnter() {
     uintptr_t nobody = 0;
     return thread_id_.compare_exchange_strong(nobody, ThisThread());
@@ -46,11 +49,17 @@ class Loop final : public LoopThread, public LinkAcceptor {
     if (waiter_.load() != Waiter::kNone) NotifyWaiter();
   }
   // Like TryEnter, for a thread that uses the Core outside of a turn. With `shares_time`, a message
-  // that joins unsent ones gets their time, as it would inside a turn.
+  // that joins unsent ones gets their time, as it would inside a turn. In
+  // LoopMode::kShared, returns false for all threads except the poller.
   bool TryEnterBetweenTurns(bool shares_time) {
+    if (mode_ == LoopMode::kShared) return TryEnterAsPoller();
     if (!TryEnter()) return false;
     if (!shares_time || !unsent_) core_->turn()->set_now(clock_->NowNs());
     return true;
+  }
+  void LeaveBetweenTurns() {
+    if (mode_ == LoopMode::kShared) WriteFirstMessages();
+    Leave();
   }
 
   // Count a thread that may call TryEnter or Submit, and for which the loop must therefore wait
@@ -65,8 +74,8 @@ class Loop final : public LoopThread, public LinkAcceptor {
   // Returns true on the loop thread inside a turn. Any thread.
   bool InTurn() const { return OnLoopThread() && in_turn_; }
 
-  // Starts to accept and make connections. In LoopMode::kThread, starts the thread, and returns
-  // false if the system has none left.
+  // Starts to accept and make connections. Except in LoopMode::kPoll, starts the thread, and
+  // returns false if the system has no thread or file descriptor left.
   bool Start();
 
   // Runs a turn, which waits until `deadline_ns` if there is nothing to do. Returns the number of
@@ -76,6 +85,10 @@ class Loop final : public LoopThread, public LinkAcceptor {
   // WaitFd. If another thread has entered between turns, can return false at once: that thread then
   // causes a new event when it leaves. LoopMode::kPoll only. Any thread.
   bool TurnOnce();
+  // Implements Transport::Poll in LoopMode::kShared. Any thread.
+  int Poll(int64_t deadline_ns);
+  // Makes Turn or Poll return. Any thread.
+  void Wake() { mode_ == LoopMode::kShared ? WakePollers() : links_->Wake(); }
   // Returns true if threads that send must stay out, because they would keep all turns out. Any
   // thread.
   bool IsTurnOverdue() const {
@@ -115,10 +128,12 @@ class Loop final : public LoopThread, public LinkAcceptor {
   void StopAtEndOfTurn(int64_t deadline_ns) {
     core_->turn()->EndDeliveryAt(deadline_ns);
     stop_deadline_ns_.store(deadline_ns);
+    owner_.Stop();
   }
   bool ended() const { return ended_.load(); }
 
  private:
+  static constexpr int64_t kNoWait = 0;
   // After this many turns in a row have left the loop to another thread, senders stay out.
   static constexpr int kMissedTurnsMax = 2;
   // How a turn waits for the thread that has entered between turns.
@@ -133,12 +148,12 @@ class Loop final : public LoopThread, public LinkAcceptor {
   bool BeforeSleep() override {
     // An event that has led to nothing, such as a late notification, has withdrawn the
     // announcement.
-    if (!MaySleep()) return false;
-    if (mode_ == LoopMode::kThread) loan_.Offer(core_->turn()->now_ns());
+    if (OwesNews() || !MaySleep()) return false;
+    if (mode_ != LoopMode::kPoll) loan_.Offer(core_->turn()->now_ns());
     return true;
   }
   void AfterSleep() override {
-    if (mode_ == LoopMode::kThread) loan_.TakeBack();
+    if (mode_ != LoopMode::kPoll) loan_.TakeBack();
   }
   void OnRefused(CloseReason reason) override { core_->CountRefused(reason); }
   // Handles a limited part of the messages and commands of other threads.
@@ -167,6 +182,29 @@ class Loop final : public LoopThread, public LinkAcceptor {
   void EndTurn(bool* more);
   void RunDown();
 
+  // --- LoopMode::kShared (loop_shared.cc) ---
+
+  // Returns true if the turn must not wait, because Poll must return after a callback.
+  bool OwesNews() const { return mode_ == LoopMode::kShared && core_->turn()->callback_ran(); }
+  // Implement Wake and TryEnterBetweenTurns.
+  void WakePollers();
+  bool TryEnterAsPoller();
+  // Writes what the poller has just sent to peers that had nothing since the last turn, if the
+  // SharingPolicy says so.
+  void WriteFirstMessages();
+  // Makes the thread that has got the loop from the LoopOwner the loop thread.
+  void EnterAsOwner();
+  // Returns true if messages or commands wait for a turn.
+  bool HasWaitingWork() const { return InboxWaits() || core_->HasUnwritten(); }
+  // Reports to the SharingPolicy what the absence of the poller has cost. Returns true if it has
+  // run a turn to find that out.
+  bool CatchUp();
+  // Wakes the pollers if a callback has run on the own thread. If one of them gets the loop,
+  // returns only when the own thread has it again.
+  void PassNews();
+  // Runs the first turn of the own thread after it has stood by.
+  void TakeOver();
+
   const LoopMode mode_;
   Core* const core_;
   Backlog* const backlog_;
@@ -183,6 +221,9 @@ class Loop final : public LoopThread, public LinkAcceptor {
   CondVar ended_changed_;  // Used with mu_.
   CondVar left_;           // Used with mu_. Notified for Waiter::kInTurn.
   std::thread thread_;
+  LoopOwner owner_{clock_};
+  SharingPolicy sharing_;
+  size_t busy_peers_ = 0;         // Core::busy_peers when the poller has entered between turns.
   std::atomic<int> visitors_{0};  // Away from the members above, because each Send changes it.
 };
 

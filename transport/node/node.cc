@@ -59,7 +59,7 @@ absl::Status Node::Start() {
   loop_.AwaitVisitors();
   if (loop_.Start()) return absl::OkStatus();
   Stop(0);
-  return absl::ResourceExhaustedError("cannot start a thread for the event loop");
+  return absl::ResourceExhaustedError("there is no thread or file descriptor for the event loop");
 }
 
 void Node::Stop(int64_t deadline_ns) {
@@ -75,8 +75,8 @@ void Node::Stop(int64_t deadline_ns) {
 
 bool Node::Wake() {
   Visit visit(this);
-  if (state_.load() == State::kStopped) return false;
-  links_->Wake();
+  if (state_.load() == State::kStopped && options_.loop_mode != LoopMode::kShared) return false;
+  loop_.Wake();
   return true;
 }
 

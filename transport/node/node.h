@@ -42,8 +42,9 @@ namespace hawser {
 // clock.
 //
 // All methods can be called on any thread unless their comment says otherwise. In LoopMode::kPoll,
-// the calling thread does the work itself if no other thread is inside Turn. Otherwise, the event
-// loop does it in its next turn. Invariant: no callback runs after Stop has returned.
+// the calling thread does the work itself if no other thread is inside Turn, and so does the poller
+// of LoopMode::kShared. Otherwise, the event loop does it in its next turn. Invariant: no callback
+// runs after Stop has returned.
 class Node final {
  public:
   // `options` must be valid. The objects to which `parts` refers must outlive the node.
@@ -114,17 +115,23 @@ class Node final {
   // thread uses the event loop. LoopMode::kPoll only. Must not be called on the loop thread.
   bool ShowLife();
 
-  // Makes Turn return if it waits. Returns false and does nothing after Stop.
+  // Makes Turn or Poll return if it waits. After Stop, returns false and does nothing, unless the
+  // mode is LoopMode::kShared.
   bool Wake();
   // Runs one turn of the event loop. See Transport::Poll for the result. LoopMode::kPoll only.
   int Turn(int64_t deadline_ns) {
     return state_.load() == State::kNew || loop_.InTurn() ? 0 : loop_.Turn(deadline_ns);
   }
+  // See Transport::Poll. LoopMode::kShared only.
+  int Poll(int64_t deadline_ns) {
+    return state_.load() == State::kNew || loop_.InTurn() ? 0 : loop_.Poll(deadline_ns);
+  }
   // See Transport::PollOnce. LoopMode::kPoll only.
   bool TurnOnce() { return state_.load() != State::kNew && !loop_.InTurn() && loop_.TurnOnce(); }
   int WaitFd() { return loop_.WaitFd(); }
 
-  // Return the event loop and its peers, for tests that run a node step by step on one thread.
+  // Return the event loop and its peers, for the loop thread, and for tests that run a node step by
+  // step on one thread.
   const Loop& loop() const { return loop_; }
   Core& core() { return core_; }
 
@@ -153,7 +160,7 @@ class Node final {
       if (counted_) node_->loop_.BeginVisit();
     }
     ~Visit() {
-      if (entered_) node_->loop_.Leave();
+      if (entered_) node_->loop_.LeaveBetweenTurns();
       if (counted_) node_->loop_.EndVisit();
     }
     Visit(const Visit&) = delete;
@@ -169,7 +176,7 @@ class Node final {
     }
     // Like TryEnterLoop, for rare work that must not depend on the next turn.
     bool TryEnterBeforeTurn(bool shares_time = false) {
-      entered_ = node_->options_.loop_mode == LoopMode::kPoll &&
+      entered_ = node_->options_.loop_mode != LoopMode::kThread &&
                  node_->loop_.TryEnterBetweenTurns(shares_time);
       return entered_;
     }

@@ -54,7 +54,7 @@ void Node::SendPart(absl::Span<BatchMessage> messages) {
     return;
   }
   const bool may_enter =
-      options_.loop_mode == LoopMode::kPoll && CopiedBytes(messages) < kSlowCopyBytes;
+      options_.loop_mode != LoopMode::kThread && CopiedBytes(messages) < kSlowCopyBytes;
   if (may_enter ? visit.OnLoop() : loop_.OnLoopThread()) {
     for (BatchMessage& each : messages) {
       each.result = SendHere(each.node, each.group, each.message, each.hold);

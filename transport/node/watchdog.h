@@ -9,6 +9,7 @@
 #include <optional>
 
 #include "base/one_thread.h"
+#include "transport/node/kernel_timer.h"
 
 namespace hawser {
 
@@ -35,7 +36,7 @@ class Watchdog {
  private:
   void Run(const std::function<bool()>& on_late) const;
 
-  int timer_ = -1;
+  KernelTimer timer_;
   std::atomic<bool> stopped_{false};
   std::optional<OneThread> thread_;
 };

@@ -58,6 +58,11 @@ struct NodeShared : NodeParts {
     const auto found = peers.find(node);
     return found == peers.end() ? nullptr : found->second.get();
   }
+  // Releases the Holds that are due. REQUIRES: see MessagePool::ReleaseHolds.
+  void ReleaseHolds() const {
+    turn->NoteCallback();
+    messages->ReleaseHolds();
+  }
 
   // The following members and those of NodeParts never change while the node exists.
   MessagePool* messages = nullptr;

@@ -80,6 +80,7 @@ ABSL_ATTRIBUTE_HOT void Outbox::Acknowledge(const InFlightMessages& messages) {
   entries_.acknowledged += entries;
   if (messages.type != MessageType::kSnap) return;
   for (uint64_t i = 0; i < messages.tally.messages; ++i) {
+    shared_->turn->NoteCallback();
     shared_->handler->OnSnapshotAcknowledged(admission_->node(), messages.group);
   }
 }
@@ -88,6 +89,7 @@ ABSL_ATTRIBUTE_NOINLINE void Outbox::CallOnWritable() {
   if (writable_calls_ == kWritableCallsMax) return shared_->turn->WakeAt(shared_->turn->now_ns());
   ++writable_calls_;
   writable_due_ = false;
+  shared_->turn->NoteCallback();
   shared_->handler->OnWritable(admission_->node());
 }
 
@@ -226,13 +228,14 @@ void Outbox::KeepNewestUrgent() {
 bool Outbox::ReportLosses() {
   if (!outage_.open) return false;
   // The Holds of lost messages are released before the loss is reported.
-  shared_->messages->ReleaseHolds();
+  shared_->ReleaseHolds();
   const Outage outage = std::exchange(outage_, Outage());
   std::vector<GroupLoss> groups;
   for (const auto& entry : outage.groups) groups.push_back(entry.second);
   LossReport report;
   report.by_reason = outage.by_reason;
   report.groups = groups;
+  shared_->turn->NoteCallback();
   shared_->handler->OnUnreachable(admission_->node(), report);
   return true;
 }

@@ -25,10 +25,11 @@ namespace hawser {
 //
 // Each node has one instance, the base of its Loop. One thread at a time is the loop thread. In
 // LoopMode::kThread, this is the Loop's own thread. In LoopMode::kPoll, it is the thread inside
-// Loop::Turn, or between TryEnter and Leave. While the Loop's own thread sleeps, a thread inside
-// Loop::WriteDuringSleep may use what other comments reserve for the loop thread.
-// No message is missed when the event loop goes to sleep: the loop first sets `sleeping_` and then
-// checks for messages, while other threads first add a message and then check `sleeping_`.
+// Loop::Turn, or between TryEnter and Leave. In LoopMode::kShared, the LoopOwner chooses it.
+// While the loop thread sleeps, except in LoopMode::kPoll, a thread inside Loop::WriteDuringSleep
+// may use what other comments reserve for the loop thread. No message is missed when the event loop
+// goes to sleep: the loop first sets `sleeping_` and then checks for messages, while other threads
+// first add a message and then check `sleeping_`.
 class LoopThread {
  public:
   using Command = absl::AnyInvocable<void() &&>;

@@ -120,11 +120,19 @@ class Turn {
   // Runs what was passed to AtEnd, and returns true if that has added further work. A callback can
   // repeat a refused call without end, so such work waits for the next turn.
   bool RunWorkAtEnd() {
+    if (!at_end_.empty()) NoteCallback();
     for (auto& work : std::exchange(at_end_, {})) std::move(work)();
     return !at_end_.empty();
   }
   // Forgets the deadline. Must be called before timers run and set the next one.
   void ClearDeadline() { due_ns_ = next_deadline_ns_ = kNever; }
+
+  // Must be called with each callback of the application, after which Transport::Poll returns in
+  // LoopMode::kShared. A needless call does no harm. BeforeMessage and RunWorkAtEnd include it.
+  void NoteCallback() { callback_ran_ = true; }
+  // Return true if NoteCallback was called since the last TakeCallbackRan.
+  bool callback_ran() const { return callback_ran_; }
+  bool TakeCallbackRan() { return std::exchange(callback_ran_, false); }
 
   // --- Long turns ---
 
@@ -134,6 +142,7 @@ class Turn {
   bool BeforeMessage() {
     if (ABSL_PREDICT_FALSE(++messages_ >= clock_due_)) LookAtClock();
     rejected_ = false;
+    NoteCallback();
     return !out_of_time_;
   }
   // Records that the application has no memory for the message that is being delivered.
@@ -185,6 +194,7 @@ class Turn {
   uint32_t clock_due_ = 2;  // The number of the message before which the clock is read next.
   bool out_of_time_ = false;
   bool rejected_ = false;
+  bool callback_ran_ = false;
   std::atomic<int64_t> end_delivery_ns_{kNever};
   std::function<void()> acknowledge_ = [] {};
   std::vector<absl::AnyInvocable<void() &&>> at_end_;

@@ -1,0 +1,109 @@
+// The methods of Loop that only LoopMode::kShared uses. loop_owner.h explains the mode.
+
+#include <algorithm>
+
+#include "absl/base/attributes.h"
+#include "transport/node/loop.h"
+
+namespace hawser {
+namespace {
+
+// A Raft that is away for longer does more than handle messages, so the loop could work meanwhile.
+constexpr int64_t kLongAbsenceNs = 200'000;
+// A shorter turn is not worth the wake-up of another thread.
+constexpr int64_t kHeavyTurnNs = 100'000;
+
+}  // namespace
+
+void Loop::WakePollers() {
+  if (InTurn()) return core_->turn()->NoteCallback();
+  if (owner_.Announce()) links_->Wake();
+}
+
+// Inlined, these two would make each Send of the other modes 2 % slower.
+ABSL_ATTRIBUTE_NOINLINE bool Loop::TryEnterAsPoller() {
+  if (!owner_.OnPoller() || !TryEnter()) return false;
+  core_->turn()->set_now(clock_->NowNs());
+  busy_peers_ = core_->busy_peers();
+  return true;
+}
+
+ABSL_ATTRIBUTE_NOINLINE void Loop::WriteFirstMessages() {
+  if (!unsent_ || !sharing_.OnSend(/*is_first=*/core_->busy_peers() > busy_peers_)) return;
+  const LogScope log = core_->turn()->MakeLogScope();
+  core_->WriteOpenFrames(/*first_peer=*/busy_peers_);
+}
+
+void Loop::EnterAsOwner() {
+  while (!TryEnter() && !AwaitEntry(/*may_miss=*/false)) std::this_thread::yield();
+  missed_turns_.store(0, std::memory_order_relaxed);
+  loan_.SetLender();
+}
+
+ABSL_ATTRIBUTE_HOT int Loop::Poll(int64_t deadline_ns) {
+  const LoopOwner::Arrival arrival = owner_.AwaitLoop(deadline_ns);
+  if (arrival != LoopOwner::Arrival::kOwnsLoop) return arrival == LoopOwner::Arrival::kNews;
+  const LogScope log = core_->turn()->MakeLogScope();
+  EnterAsOwner();
+  const auto must_return = [this] {
+    return core_->turn()->callback_ran() || owner_.HasNews() || stop_deadline_ns_.load() >= 0;
+  };
+  // Each call runs a turn, or a poller that always has news would keep the loop from its work.
+  if (!CatchUp()) RunTurn(must_return() ? kNoWait : deadline_ns);
+  while (!must_return() && core_->turn()->now_ns() < deadline_ns) RunTurn(deadline_ns);
+  const bool callback_ran = core_->turn()->TakeCallbackRan();
+  const int64_t now_ns = clock_->NowNs();
+  const bool shares = sharing_.Shares(now_ns);
+  Leave();
+  return owner_.Return(callback_ran, shares, now_ns);
+}
+
+bool Loop::CatchUp() {
+  // The time of the turn is that of the poller's last Send, if it has sent anything.
+  const int64_t sent_ns = core_->turn()->now_ns();
+  const int64_t now_ns = clock_->NowNs();
+  core_->turn()->set_now(now_ns);
+  const int64_t absence_ns = now_ns - owner_.left_ns();
+  const bool is_long = absence_ns > kLongAbsenceNs;
+  if (HasWaitingWork()) {
+    sharing_.OnAbsence(is_long ? absence_ns : now_ns - sent_ns, now_ns);
+    return false;
+  }
+  int64_t lost_ns = 0;
+  if (is_long) {
+    // What has arrived could have been received during the absence.
+    RunTurn(kNoWait);
+    const int64_t took_ns = clock_->NowNs() - now_ns;
+    if (took_ns > kHeavyTurnNs) lost_ns = std::min(took_ns, absence_ns);
+  }
+  sharing_.OnAbsence(lost_ns, now_ns);
+  return is_long;
+}
+
+void Loop::PassNews() {
+  core_->turn()->TakeCallbackRan();
+  const int64_t now_ns = clock_->NowNs();
+  if (!owner_.IsAwaited() || !sharing_.Shares(now_ns)) {
+    owner_.Announce();
+    return;
+  }
+  Leave();
+  owner_.StepDown(now_ns);
+  owner_.StandBy();
+  TakeOver();
+}
+
+void Loop::TakeOver() {
+  EnterAsOwner();
+  const int64_t now_ns = clock_->NowNs();
+  core_->turn()->set_now(now_ns);
+  const bool has_waited = HasWaitingWork();
+  RunTurn(kNoWait);
+  // The poller may wait for a callback elsewhere than in Poll, for example for the result of a
+  // call.
+  if ((has_waited || core_->turn()->callback_ran()) && sharing_.Shares(now_ns)) {
+    sharing_.OnAbsence(now_ns - owner_.left_ns(), now_ns);
+  }
+}
+
+}  // namespace hawser
