@@ -4,8 +4,9 @@
 // Each history has a seed. HAWSER_SEEDS selects other seeds than 0, which is small, for example 7
 // or 100..199.
 //
-// The histories avoid faults that NuRaft has over any transport (docs/internals/soak.md): node 1
-// stays the leader, only it creates snapshots, and no node is replaced while it receives one.
+// The histories avoid faults that NuRaft has over any transport
+// (docs/reference/raft_faults.md): node 1 stays the leader, only it creates snapshots, and no node
+// is replaced while it receives one.
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,22 @@
-"""What the soak must know about each Raft and its member program."""
+"""What the soak must know about each Raft and its member program.
+
+The Rafts have faults without Hawser too (docs/reference/raft_faults.md). The soak treats them as
+follows:
+
+- NuRaft, after an interrupted snapshot: the soak takes a newer snapshot. It excuses a leader's exit
+  with -16 only if the stock transport has it with the same seed, which depends on timing.
+- NuRaft on a long, lossy path: the members raise the timeout for an object of a snapshot to 30 s.
+- C-Raft 0.15: each cluster gets either snapshots or changes of members. On an emulated path, the
+  clients pause after each second, because continuous writes can prevent commits.
+- C-Raft: the soak makes no allowance for a server that cannot start again, or needs minutes to
+  catch up.
+- etcd 3.4: the soak accepts the panic of a member with a failing disk that cannot write its own
+  snapshot. It treats a new leader's slow start like any other stall.
+- etcd: clusters that migrate run etcd 3.7, which the soak downloads as a Go module, because a
+  former leader of 3.4 can stay behind over the stock transport. The others run Debian's etcd.
+- hashicorp/raft 1.7.3: members without Hawser set MaxRPCsInFlight to 128, so that the stock
+  pipeline does not block.
+"""
 
 from dataclasses import dataclass
 
