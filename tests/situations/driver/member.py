@@ -1,4 +1,4 @@
-"""Runs one member's process, and speaks the control protocol of docs/internals/situations.md."""
+"""Runs one member's process, and speaks the control protocol of tests/situations/member.h."""
 
 import ctypes
 import itertools

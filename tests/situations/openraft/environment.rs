@@ -5,7 +5,7 @@ use std::env;
 const ADMIN_PORT_OFFSET: u16 = 100;
 
 /// Returns the names and the values of the options for the member with this address
-/// (docs/internals/situations.md).
+/// (tests/situations/member.h).
 pub fn hawser_options(address: &str) -> Vec<(String, String)> {
     let port = address.rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
     let port = port.expect("the address of the member has a port");

@@ -1,4 +1,4 @@
-//! The settings of openraft and Hawser, which depend on the variables in docs/internals/situations.md.
+//! The settings of openraft and Hawser, which depend on the variables in tests/situations/member.h.
 
 use crate::environment::hawser_options;
 use crate::store::Log;
