@@ -1,4 +1,12 @@
-"""Records writes and reads from a lease during mixed faults, and lets Porcupine check them."""
+"""Records writes and reads from a lease during mixed faults, and lets Porcupine check them.
+
+This is `failover.py reads`. Each member of hashicorp/raft or etcd has a client that writes and one
+that reads from the lease, through crashes, freezes, cuts and resets. Porcupine
+(https://github.com/anishathalye/porcupine) checks their history; build the `--checker` with
+`cd tests/situations/porcupine && go build -o CHECKER`. The cases `on` (behind proxies) and `direct`
+(without) must be linearizable. The case `unsafe` uses `direct` behind proxies, and must find a
+stale read.
+"""
 
 import random
 import threading

@@ -1,4 +1,9 @@
-"""Disturbs a cluster whose leader lives, and checks that fast_election causes no election."""
+"""Disturbs a cluster whose leader lives, and checks that fast_election causes no election.
+
+This is `failover.py living`. The cluster has fast_election=direct, and is disturbed by resets and
+brief freezes, for example. C-Raft needs `--election-ms=5000` for large entries, because its
+heartbeats wait behind one.
+"""
 
 import random
 import time

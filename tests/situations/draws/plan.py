@@ -1,4 +1,22 @@
-"""The scenario that follows from a seed: a network, a disk, a workload and an event."""
+"""The scenario that follows from a seed: a network, a disk, a workload and an event.
+
+A draw has these parameters, which --fix can set:
+- `full_load`: With 1, clients write as fast as they can on a fast, undisturbed path. The clusters
+  then take turns, so use an idle machine.
+- `late_ms`: The first leader's process stops for that time after each 5 ms, like a loop that has
+  other work.
+- `round_trip_ms`, `mbit`, `queue_ms`, `jitter_ms`, `loss`: the path; a loss of 0.01 is 1 %
+- `flows`, `tcp`: the number of other TCP flows on the first leader's uplink; `cubic` or `bbr` for
+  all flows
+- `log`, `sync_ms`: `memory`, or `disk` in `--directory`; the added time for each sync, except with
+  etcd
+- `entry_bytes`, `clients`, `per_s`, `seconds`: the load; `per_s` limits the entries that the
+  clients offer, so that CPU time is rarely the limit
+- `tls`: 0 or 1. The stock transports of C-Raft and openraft have no TLS, so these Rafts get it only
+  for `certificates`.
+- `event`: `none`; `leader_outage` or `follower_outage` of `outage_ms`; a fourth `member`; one that
+  needs a `snapshot` of `snapshot_mib`; new `certificates`, except with etcd
+"""
 
 import math
 import random
@@ -27,7 +45,7 @@ Fixed = dict[str, Any]
 
 @dataclass(frozen=True)
 class Draw:
-    """One scenario. docs/internals/situations.md explains its figures."""
+    """One scenario. The comment of this module explains its fields."""
     seed: int
     full_load: int = 0
     round_trip_ms: float = 0

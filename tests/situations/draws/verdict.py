@@ -1,4 +1,15 @@
-"""Decides whether Hawser has lost a draw."""
+"""Decides whether Hawser has lost a draw.
+
+After a loss, the draw is repeated. The exit code of compare.py is 1 if Hawser loses most runs of a
+draw, crashes, completes no run of a draw, or fails alone more than twice as often as the stock
+transport does.
+
+In the final table, rates and times come from the middle run of a draw, while failed writes and
+elections are sums over all runs. The column `stock lost` applies the same rules to the stock
+transport. If both transports lose often, the draw is noisy, so raise `seconds` or `--repeats`. That
+is typical when other flows fill a short queue and entries have 128 KiB or more: both transports
+then commit only a few entries per second.
+"""
 
 import math
 from collections import Counter

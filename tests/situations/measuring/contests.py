@@ -1,4 +1,20 @@
-"""The contests that compare.py runs for each Raft. See docs/internals/situations.md."""
+"""The contests that compare.py runs for each Raft. See docs/internals/situations.md.
+
+The workloads are measured as follows:
+- clients: Each client is in the leader's process, and waits for its entry before it writes the
+  next. CPU time, syncs and bytes are those of all members. Hawser's admin server is on.
+- asynchronous clients: NuRaft runs with `async_handler`, and the handler of each write begins the
+  next one. Its other clients have a thread each.
+- disk: The log is synced in `--directory`, which all members share. Otherwise it is in memory.
+- a round trip: The emulated path delays each packet, so TCP's window has its effect.
+- snapshot: A fourth member receives 256 MiB (128 with TLS), syncs them to a file, and installs
+  them.
+- compression: The CPU time in which the leader compresses entries of 8 KiB for 2 and for 4
+  followers.
+- heartbeats: Entries of 1 MiB, or a snapshot, saturate the link to the only follower. "Verify" is a
+  round of the Raft's own heartbeats: `VerifyLeader`, `ReadIndex`, or a linearizable read. The times
+  of Hawser's PINGs are rounded up by at most a quarter.
+"""
 
 from dataclasses import dataclass, fields, replace
 from pathlib import Path

@@ -1,4 +1,15 @@
-"""Measures what gaps in the network and lost packets cost a cluster whose clients write."""
+"""Measures what gaps in the network and lost packets cost a cluster whose clients write.
+
+This is `failover.py gaps`. Two clients write to three members, and elections are counted. Each case
+has a disturbance, and a time that is measured:
+- `leader`: The leader's packets are dropped for 100 to 400 ms. The time runs from the end of the
+  outage until a write succeeds.
+- `follower`: A follower's packets are dropped for 0.3 to 10 s. The time runs from the end of the
+  outage until it applies an entry.
+- `proxy`: All proxies reset their connections, and refuse new ones for 100 to 400 ms. The time is
+  measured as for `leader`.
+- `loss`: 1 % or 10 % of all packets are dropped for 10 s. The result is the latency of writes.
+"""
 
 import random
 import time

@@ -1,4 +1,9 @@
-"""Measures the time from a fault of the leader to the first write that its successor commits."""
+"""Measures the time from a fault of the leader to the first write that its successor commits.
+
+A pause lasts from the fault until a leader of a later term has acknowledged a write. The cases are
+`kill`, `sigterm`, `freeze` and `cut` with `fast_election=direct`, and `kill_proxies` and
+`sigterm_proxies` with `on` and a TCP proxy in front of each member.
+"""
 
 import queue
 import random
