@@ -1,6 +1,11 @@
 """Builds the driver siw (soft-iWARP) for tools/rdma_vm. Debian's kernels do not contain it.
 
 Uses Debian's source and headers of the cached kernel, and installs nothing on the machine.
+
+iWARP runs over TCP. The connecting node must send first, and a frame without a posted receive ends
+the connection. `siw` ignores timeouts and traffic classes, and connects in blocking mode: while one
+path is dead, a node can open no other RDMA link for up to two minutes. After a repair, the return
+to RDMA can take half a minute.
 """
 
 import glob
