@@ -1,6 +1,14 @@
 """Runs one test program on gRPC and on the emulated RDMA card (tested_link.h).
 
-Each of these tests runs a second time in LoopMode::kShared (shared_loop_environment.cc).
+`both_links_test` creates two targets for one program: `x_test` runs on gRPC, and `x_card_test` on
+the strict card ("The card in shared memory" in docs/benchmarking.md). Use it for each test that is
+not about TCP or HTTP/2 itself, and take the options of its nodes from tested_link.h. A case fails
+on the card unless it has seen a stream over RDMA, so list those that connect no nodes in
+`not_on_card`. RelayedPairTest (relayed_pair.h) also runs each case on RDMA alone, while TCP is
+reset or silent.
+
+Each of these tests runs a second time in LoopMode::kShared, with a thread that polls and stays away
+at random (shared_loop_environment.cc).
 """
 
 load("//build_defs:cc.bzl", "hawser_cc_test")

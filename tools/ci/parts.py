@@ -1,6 +1,43 @@
 """The parts of tools/test, and the Bazel targets of each.
 
 check_parts.py finds targets without a part. third_party/debian/packages.txt lists the packages.
+
+`tools/test` finishes each build before it runs that build's tests, so that compilers do not disturb
+timing tests. A test that both compiles and has timers runs alone. All parts except the sanitizers
+share the optimized build, which includes the test programs for Go, Rust and etcd
+(build_defs/programs.bzl).
+
+A test that has passed runs again only when its inputs change, so changing a page repeats only the
+tests that read this page. A new release of a crate or a Go module does not count: the tests of the
+manual's commands pick it up with the next code change. The simulation, the random transfers and the
+fuzzers derive seeds from the code that they test: each change tries new ones, and a failure is
+reproducible. CI's short soak uses fixed seeds.
+
+The tags of a test choose where it runs:
+- no tag: with AddressSanitizer, or in the optimized build if the run lacks the part `asan`
+- `release`: only in `tools/test release`
+- `once`, `optimized`: only in the optimized build: it checks the source tree or tools, or
+  sanitizers would change its result
+- `compiles`: with the build, because it runs a compiler; its programs have only generous time
+  limits
+- `counts`: with and without sanitizers, as a program of its own, because it counts costs or limits
+  memory
+- `sanitized`: only with sanitizers: it mutates the corpus of a fuzzer, or turns on the planted bugs
+  of these builds
+- `manual` and `rdma-vm`: in the virtual machine
+- `manual` alone: only with ThreadSanitizer; `THREADED_TESTS` below must name it
+
+`tools/test release` adds these checks:
+- builds: other projects, `tools/benchmark`, Debian packages, the API reference, the manual's
+  commands for Go and Rust, a build without joined files, and all unit tests and benchmarks in the
+  optimized build
+- platforms: the tests of the core for arm64 in QEMU; `ctest` and the benchmark with conda-forge's
+  current compiler and libraries, if `micromamba`, `mamba` or `conda` is installed
+- versions: clusters with members of earlier releases, further versions of each Raft, etcd's own
+  tests, the ABI of both C libraries, and `cargo update` in projects of an earlier release
+- sanitizers: libFuzzer, etcd with the race detector, ThreadSanitizer for all tests that use
+  threads, UndefinedBehaviorSanitizer's checks of pointers, and AddressSanitizer's check of local
+  variables after a return
 """
 
 from dataclasses import dataclass
