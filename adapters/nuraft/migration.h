@@ -20,6 +20,9 @@
 //   server->shutdown();
 //   (*transport)->shutdown();
 //   asio->stop();
+//
+// Create returns an error rather than let Hawser run without the protection of asio_options: if
+// they use SSL and Hawser has no TLS, or if they use verify_sn_ and tls_identities is empty.
 
 #include <atomic>
 #include <cstdint>

@@ -95,6 +95,13 @@ namespace hawser {
 // - If the state machine cannot read an object of a snapshot, the leader logs that, and NuRaft
 //   starts again with the first object. The follower applies only a complete snapshot.
 //
+// Limits:
+// - Requests above message_bytes_max need twice their size in the receiver's memory. They travel as
+//   streamed bodies, so the rate limit content_bytes_per_s_max applies to them, and a low limit
+//   delays their commits.
+// - If you remove a server and add it again while earlier appends to it still have no response, you
+//   may have to call add_srv twice.
+//
 // Threads: every method can be called on any thread. NuRaft handles appends, votes and responses on
 // the thread that polls the Transport, which saves two context switches for each. If that takes
 // more than 10 to 20 ms, another thread polls instead (loop.h), so the Transport goes on while
@@ -126,6 +133,15 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   //   error in the log. The server can then only dial.
   // Addresses other than loopback are opened only with TLS or allow_insecure_network.
   //
+  // Leaving listen_address empty has two risks:
+  //
+  // - NuRaft stores no endpoint for a joining server until it has caught up. If the server restarts
+  //   before then, it can dial others but cannot be dialed until its next restart, and two such
+  //   servers cannot reach each other.
+  // - The server may listen on all interfaces, as the stock transport does. Plain text could then
+  //   reach an untrusted network, and a proxy cannot use the same port at another address of the
+  //   machine.
+  //
   // Connections are accepted after listen or the first request of this server, so that
   // other servers wait until NuRaft can handle their requests. `asio` can contain callbacks for
   // metadata and a resolver; asio_options.h describes its other options. Errors are those of
@@ -153,6 +169,15 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   //
   // A leader with this manager also sends no needless empty append (empty_appends.h). Such a
   // request gets no result, although NuRaft raises SentAppendEntriesReq for it.
+  //
+  // If a client writes again at once, as from when_ready, the new entry carries the last commit, so
+  // each write takes one round trip and not two. For that, the state machine and the handler must
+  // stay within the 50 us.
+  //
+  // Heartbeats are always sent, and followers apply the last write of a burst without waiting for
+  // one. There are two exceptions. NuRaft itself can leave the commit to a heartbeat if a follower
+  // has reached max_log_gap_in_stream_. If shutdown or yield_leadership(true) directly follows a
+  // write, followers may learn of its commit only from the next leader.
   ::nuraft::global_mgr* manager() { return manager_.get(); }
 
   // Connects to the servers in the configuration of `server`, and passes requests to it. If
