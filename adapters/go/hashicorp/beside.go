@@ -18,8 +18,16 @@ import (
 // whether the server has one yet or not. If it returns the same address, old is not used for the
 // server. resolve is called for each request, on any goroutine.
 //
-// NewBeside refuses the option fast_election, because a leader can keep its lease over old. To leave
-// old, give each server the address of its Hawser with AddNonvoter, which keeps a voter a voter.
+// NewBeside refuses the option fast_election, because a leader can keep its lease over old.
+//
+// A live cluster migrates in three steps:
+//
+//  1. Restart each server in turn with NewBeside. Given the address of a Hawser, resolve must return
+//     it unchanged.
+//  2. Call AddNonvoter for each server, with its id and the address of its Hawser. That changes only
+//     the address: a voter stays a voter.
+//  3. Restart each server in turn with New at that address. Only then can you use fast_election and
+//     lease reads.
 func NewBeside(old raft.Transport, resolve func(raft.ServerAddress) string,
 	options hawser.Options) (*Transport, error) {
 	if hasFastElection(options.More) {

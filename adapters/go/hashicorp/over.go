@@ -31,6 +31,21 @@ import (
 // A server can make requests only if the layer has accepted a connection from it, whichever of the two
 // has dialed their link.
 //
+// After its connections are reset, a server delays its new links by up to 0.5 s, so that their
+// handshakes do not compete with the heartbeats for CPU time. For the next 12 s, it makes only one
+// attempt at a time for each link, so after a loss of packets, a link can return about a second later
+// than the network. Where CPU time is very scarce, the handshakes after a reset or CloseStreams can
+// still depose a leader that would have survived with the stock transport.
+//
+// Two servers whose layers report the same Addr, as behind sidecars, use the stock transport with
+// each other and log a warning. Hawser cannot tell them apart, because its node starts before the
+// ServerID is known and takes its id from that address. If you use a ServerAddressProvider, let each
+// layer report a distinct name, which need not be a real address.
+//
+// A follower cannot vote while it receives a snapshot, so the adapter abandons a snapshot if a store
+// makes no progress for twice Timeout. The stock transport waits longer for a large snapshot. A
+// Timeout of 0 in the config means 10 s.
+//
 // The options for TLS do not apply to these connections, and options.Listen must be empty. RDMA needs
 // the option rdma_listen_address. In all other respects, the options are those of New.
 func NewOver(config *raft.NetworkTransportConfig, options hawser.Options) (*Transport, error) {
@@ -95,6 +110,11 @@ func (l *tcpLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.
 // requests that were under way. With NewOver, the connections of the stock transport, which carry the
 // heartbeats, stay for one more second. Both sides log the reason unknown_peer, because the node closes a
 // connection by removing the peer for a moment.
+//
+// The call resets this server's metrics for its peers. The stock transport's connections stay open
+// during the new handshakes even for a server that you now refuse. If that server is the leader, it
+// can serve reads until its lease ends. As with the stock transport, a refused server still receives
+// the log until you remove it or also refuse it in Dial.
 func (t *Transport) CloseStreams() {
 	t.clients.retireAll()
 	if t.layer == nil {
