@@ -63,6 +63,15 @@ const DEFAULTS: [(&str, &str); 3] = [
 /// `max_payload_entries` and your `limited_get_log_entries` limit, and the follower keeps the last heartbeat of
 /// each group.
 ///
+/// # Limits
+///
+/// - An entry must be smaller than 4 GiB, because MessagePack has lengths of 32 bits. Snapshots can have any
+///   size.
+/// - Entries above `message_bytes_max` travel as streamed bodies, so they count toward the rate limit
+///   `content_bytes_per_s_max`, once for each follower. A low limit therefore delays commits.
+/// - Dropping the last handle of a Raft does not end it, because openraft has no weak handle for the network.
+///   Call `Network::shutdown`, or `Raft::shutdown` before you drop the network.
+///
 /// # openraft 0.9
 ///
 /// This version sends one append at a time, and waits for the response only for `heartbeat_interval`. If an append
@@ -148,6 +157,11 @@ impl<D: AnySnapshot> Network<D> {
     ///
     /// With [`Options::dialer`], the program dials all addresses in the membership. Pass the connections that it
     /// accepts to [`Node::accept`] of [`Network::node`]. A member can make requests only after such a connection.
+    ///
+    /// If this server has dialed the link, the member must therefore dial back once. It can be refused if it
+    /// cannot do so ("On your program's port" in docs/openraft.md). A peer that only lacks the address is
+    /// admitted once it has received the membership. If the peer has no dialer, its first request fails and
+    /// the server closes the link. The peer must then open the next link, with Hawser's built-in dialing.
     pub fn new(options: Options) -> Result<Self, Error> {
         Self::with_handler(options.set("endpoints", ""), DefaultHandler)
     }
