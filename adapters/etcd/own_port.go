@@ -7,6 +7,12 @@ package rafthttp
 // such request has succeeded in either direction for as long as etcd lets a connection be silent, the
 // link carries no messages. Each of the two members decides this itself, so one that still gets a message
 // closes the link. Both then use etcd's transport, whose open connections may still work.
+//
+// If you block a member's peer port in both directions, its dedicated port and RDMA stop carrying
+// messages after 5 s, even if another member now responds at the blocked member's peer URL. If the open
+// connections between two members work but new ones fail, as during a DNS outage, the two switch from
+// the dedicated port or RDMA to the connections that the stock transport still has open. A write that a
+// follower forwards during that switch can time out.
 
 import (
 	"crypto/tls"

@@ -42,6 +42,9 @@ func (r *readRound) isUsable() bool { return r != nil && time.Now().Before(r.usa
 // A later leader takes over after the start of any round of ReadIndex that this one has completed, and
 // then extends all leases. Keep-alives therefore need no further round during that extension. Only half
 // of it is used, because the clocks and the timeouts of the members can differ.
+//
+// If the majority needs most of an election timeout to respond, the leader confirms a shorter time to
+// live.
 func (l *leaderLessor) Renew(id lease.LeaseID) (int64, error) {
 	ttl, err := l.Lessor.Renew(id)
 	if err != nil {
