@@ -31,6 +31,22 @@ namespace hawser::admin {
 // status (Transport::Describe), which it reads at most once an interval, regardless of the number
 // of callers.
 //
+// The server accepts requests of up to 4 KiB, up to 32 calls on a connection, and up to 256 HTTP
+// connections. It closes an HTTP connection after 10 s without progress.
+//
+// The gRPC port allows watchers_max plus 128 connections, and closes further ones at once. It
+// closes a connection that has had no call for about 5 to 10 s, so that leaked connections make
+// room for others; gRPC's clients connect again for their next call. A call that is still running,
+// such as a watch, keeps its connection. While such calls fill the port, only the status page is
+// available. gRPC 1.60 to 1.62 cannot limit the number of connections, and only close idle ones.
+//
+// The gRPC server restarts when tls_ca_file changes ("Reloading" in docs/security.md). New
+// connections wait briefly, or for about 5 s if a client has stopped reading. With gRPC 1.60 or
+// later, they are refused during that time instead. These versions can crash on a connection that
+// Hawser has accepted for them, so gRPC itself listens at the port, and closes it while it
+// restarts. If the gRPC or the HTTP server cannot restart with new files, it logs an error and
+// tries again with each check of the files.
+//
 // Thread-safe. The server has one thread of its own and uses gRPC's callback threads, which it
 // shares with the rest of the process.
 class AdminServer {
