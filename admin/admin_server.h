@@ -40,12 +40,12 @@ namespace hawser::admin {
 // such as a watch, keeps its connection. While such calls fill the port, only the status page is
 // available. gRPC 1.60 to 1.62 cannot limit the number of connections, and only close idle ones.
 //
-// The gRPC server restarts when tls_ca_file changes ("Reloading" in docs/security.md). New
-// connections wait briefly, or for about 5 s if a client has stopped reading. With gRPC 1.60 or
-// later, they are refused during that time instead. These versions can crash on a connection that
-// Hawser has accepted for them, so gRPC itself listens at the port, and closes it while it
-// restarts. If the gRPC or the HTTP server cannot restart with new files, it logs an error and
-// tries again with each check of the files.
+// The gRPC server restarts when tls_ca_file changes, unless lines were only added at its start or
+// end ("Reloading" in docs/security.md). With gRPC 1.60 or later, new connections are refused
+// during the restart. These versions can crash on a connection that Hawser has accepted for them,
+// so gRPC itself listens at the port, and closes the port while it restarts. If the gRPC or the
+// HTTP server cannot restart with new files, it logs an error and tries again with each check of
+// the files.
 //
 // Thread-safe. The server has one thread of its own and uses gRPC's callback threads, which it
 // shares with the rest of the process.

@@ -47,7 +47,8 @@ func AppAddress(address string) string { return "app://" + address }
 //
 // The node takes over the socket of a *net.TCPConn or a *net.UnixConn, which costs nothing afterwards.
 // It copies the bytes of any other connection, such as a *tls.Conn. A wrapper should have the method
-// NetConn of tls.Conn, so that the node can tell a gap in the network from a slow peer.
+// NetConn of tls.Conn, which returns the inner connection. The node then finds the socket, and can
+// tell a brief outage from a slow peer.
 func (n *Node) Accept(conn net.Conn) error { return n.addConnection(0, conn) }
 
 // dial handles a HAWSER_DIAL. It runs on a goroutine of its own.

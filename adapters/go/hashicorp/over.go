@@ -34,8 +34,8 @@ import (
 // After its connections are reset, a server delays its new links by up to 0.5 s, so that their
 // handshakes do not compete with the heartbeats for CPU time. For the next 12 s, it makes only one
 // attempt at a time for each link, so after a loss of packets, a link can return about a second later
-// than the network. Where CPU time is very scarce, the handshakes after a reset or CloseStreams can
-// still depose a leader that would have survived with the stock transport.
+// than the network (dial_order.go). Where CPU time is very scarce, the handshakes after a reset or
+// CloseStreams can still depose a leader that would have survived with the stock transport.
 //
 // Two servers whose layers report the same Addr, as behind sidecars, use the stock transport with
 // each other and log a warning. Hawser cannot tell them apart, because its node starts before the

@@ -17,7 +17,8 @@ KIB, MIB = 1 << 10, 1 << 20
 COMMAND_BYTES_MAX = 5 * MIB
 PATH_COMMAND_BYTES_MAX = 256 * KIB
 OLD_COMMAND_BYTES_MAX = 16 * KIB
-# An append of NuRaft has up to 100 commands, and must arrive within the lease (docs/nuraft.md).
+# An append of NuRaft has up to 100 commands, and must arrive within the lease
+# (docs/reference/raft_faults.md).
 LONG_PATH_LEASE_COMMAND_BYTES_MAX = 512
 # How far a size can be from its power of two. Headers move the thresholds of the code that far.
 DISTANCE_MAX = 300
@@ -191,7 +192,7 @@ def _choose_limits(plan: Plan) -> None:
         for name in LIMITS_PER_ROUND_TRIP:
             plan.options.pop(name, None)
     if plan.has_lease_of_adapter:
-        # The leadership expires while a paced append is under way (docs/nuraft.md).
+        # The leadership expires while a paced append is under way (docs/reference/raft_faults.md).
         plan.options.pop("content_bytes_per_s_max", None)
     if is_due:
         plan.options["memory_bytes_max"] = SMALL_LIMITS["memory_bytes_max"][0]

@@ -158,10 +158,11 @@ impl<D: AnySnapshot> Network<D> {
     /// With [`Options::dialer`], the program dials all addresses in the membership. Pass the connections that it
     /// accepts to [`Node::accept`] of [`Network::node`]. A member can make requests only after such a connection.
     ///
-    /// If this server has dialed the link, the member must therefore dial back once. It can be refused if it
-    /// cannot do so ("On your program's port" in docs/openraft.md). A peer that only lacks the address is
-    /// admitted once it has received the membership. If the peer has no dialer, its first request fails and
-    /// the server closes the link. The peer must then open the next link, with Hawser's built-in dialing.
+    /// If this server has dialed the link, the member must therefore dial back once. A member that cannot do
+    /// so can be refused ("On your program's port" in docs/openraft.md). If it only lacks this server's
+    /// address, it is admitted once it has received the membership. If it has no dialer, its first request
+    /// fails and this server closes the link. The member must then open the next link, with Hawser's
+    /// built-in dialing.
     pub fn new(options: Options) -> Result<Self, Error> {
         Self::with_handler(options.set("endpoints", ""), DefaultHandler)
     }
