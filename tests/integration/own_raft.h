@@ -1,10 +1,11 @@
 #ifndef HAWSER_TESTS_INTEGRATION_OWN_RAFT_H_
 #define HAWSER_TESTS_INTEGRATION_OWN_RAFT_H_
 
-// A small Raft over examples/raft_network.h, whose leader follows the rules of etcd-raft.
+// A small Raft over RaftNetwork, which has the flow control and the joint changes of etcd-raft 3.5.
 
 #include <algorithm>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <set>
@@ -13,16 +14,32 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "examples/raft_network.h"
+#include "adapters/raft_network/raft_network.h"
 #include "tests/integration/own_raft.pb.h"
 
 namespace own_raft {
+
+using Ids = std::vector<uint64_t>;
+
+inline ConfState StateOf(const Ids& voters, const Ids& outgoing = {}, const Ids& demoted = {}) {
+  ConfState state;
+  state.mutable_voters()->Add(voters.begin(), voters.end());
+  state.mutable_voters_outgoing()->Add(outgoing.begin(), outgoing.end());
+  state.mutable_learners_next()->Add(demoted.begin(), demoted.end());
+  return state;
+}
 
 // One member, with its log in memory. It has no timers, and makes a new snapshot whenever a
 // follower needs one. Its state is the data of all committed entries. Not thread-safe.
 class Member {
  public:
-  Member(uint64_t id, std::set<uint64_t> voters) : id_(id), voters_(std::move(voters)) {}
+  Member(uint64_t id, ConfState members) : id_(id), members_(std::move(members)) {}
+
+  // Runs one round of the Ready loop.
+  void Turn() {
+    network.Deliver();
+    SendReady();
+  }
 
   void Campaign() {
     EnterTerm(term_ + 1);
@@ -41,6 +58,16 @@ class Member {
     for (const uint64_t node : Others()) Replicate(node);
   }
 
+  // Proposes a change, which takes effect when it is applied.
+  void Change(const ConfState& next) { Propose(next.SerializeAsString(), Entry::CHANGE); }
+
+  void LeaveJoint() {
+    ConfState next;
+    *next.mutable_voters() = members_.voters();
+    *next.mutable_learners() = members_.learners_next();
+    Change(next);
+  }
+
   void SendHeartbeats() {
     for (const auto& [node, follower] : followers_) {
       Message heartbeat;
@@ -49,24 +76,38 @@ class Member {
     }
   }
 
+  // Each read causes such a response, which overtakes the appends on a slow link.
+  void OnHeartbeatResponse(uint64_t from) {
+    Follower& follower = followers_.at(from);
+    follower.paused = false;
+    if (follower.in_flight.size() >= window) follower.in_flight.pop_front();
+    if (follower.match < last()) Replicate(from);
+  }
+
   // Drops the committed entries.
   void Compact() { log_.erase(log_.begin(), log_.begin() + (commit_ - first())); }
 
   bool leads() const { return !followers_.empty(); }
   bool has_committed_all() const { return commit_ == last(); }
 
+  const ConfState& members() const { return members_; }
+
+  size_t window = 256;                 // MaxInflightMsgs.
+  size_t append_bytes_max = SIZE_MAX;  // MaxSizePerMsg.
+
   std::string state;
-  bool removed = false;
+  size_t received_bytes = 0;  // Of all entries, also rejected and repeated ones.
+  int removals = 0;
   int snapshots_sent = 0;
   std::vector<bool> snapshot_results;
   std::set<uint64_t> unreachable;
   std::function<void()> after_snapshot;  // Runs after the response, inside the step.
 
-  RaftNetwork<Message> network{
+  hawser::RaftNetwork<Message> network{
       {[this](const Message& message) { Step(message); },
        [this](uint64_t node) { ReportUnreachable(node); },
        [this](uint64_t node, bool succeeded) { ReportSnapshot(node, succeeded); },
-       [this] { removed = true; }}};
+       [this] { ++removals; }}};
 
  private:
   enum class Mode { kProbe, kReplicate, kSnapshot };
@@ -76,6 +117,7 @@ class Member {
     Mode mode = Mode::kProbe;
     bool paused = false;
     uint64_t snapshot_index = 0;
+    std::deque<uint64_t> in_flight = {};  // The last index of each append.
   };
 
   uint64_t first() const { return log_.front().index(); }
@@ -83,9 +125,20 @@ class Member {
   const Entry& At(uint64_t index) const { return log_.at(index - first()); }
 
   std::set<uint64_t> Others() const {
-    std::set<uint64_t> others = voters_;
+    std::set<uint64_t> others(members_.voters().begin(), members_.voters().end());
+    others.insert(members_.learners().begin(), members_.learners().end());
+    others.insert(members_.voters_outgoing().begin(), members_.voters_outgoing().end());
     others.erase(id_);
     return others;
+  }
+
+  // Returns true if `agrees` holds for a majority of the voters, and of the outgoing voters.
+  bool HasQuorum(const std::function<bool(uint64_t)>& agrees) const {
+    const auto has_majority = [&](const auto& voters) {
+      return voters.empty() ||
+             2 * std::count_if(voters.begin(), voters.end(), agrees) > voters.size();
+    };
+    return has_majority(members_.voters()) && has_majority(members_.voters_outgoing());
   }
 
   Message After(uint64_t index) const {
@@ -100,8 +153,10 @@ class Member {
     message.set_from(id_);
     message.set_to(node);
     message.set_term(term_);
-    network.Send(std::move(message));
+    ready_.push_back(std::move(message));
   }
+
+  void SendReady() { network.Send(std::exchange(ready_, {})); }
 
   void EnterTerm(uint64_t term) {
     term_ = term;
@@ -124,8 +179,7 @@ class Member {
     }
     if (followers_.count(from) == 0) return;
     if (message.type() == Message::APPEND_RESPONSE) return OnAppendResponse(message);
-    followers_[from].paused = false;
-    if (followers_[from].match < last()) Replicate(from);
+    OnHeartbeatResponse(from);
   }
 
   void OnVote(const Message& request) {
@@ -138,12 +192,13 @@ class Member {
 
   void OnGrantedVote(uint64_t from) {
     votes_.insert(from);
-    if (leads() || 2 * votes_.size() <= voters_.size()) return;
+    if (leads() || !HasQuorum([&](uint64_t node) { return votes_.count(node) != 0; })) return;
     for (const uint64_t node : Others()) followers_[node].next = last() + 1;
     Propose("");
   }
 
   void OnAppend(const Message& append) {
+    for (const Entry& entry : append.entries()) received_bytes += entry.data().size();
     Message response;
     if (append.index() < commit_) {
       response.set_index(commit_);
@@ -170,12 +225,12 @@ class Member {
       log_[0].set_index(commit_);
       log_[0].set_term(snapshot.metadata().term());
       state = snapshot.data();
-      voters_ = {snapshot.metadata().voters().begin(), snapshot.metadata().voters().end()};
-      network.SetMembers(snapshot.metadata().voters());
+      SetMembers(snapshot.metadata().conf_state());
     }
     Message response;
     response.set_index(commit_);
     Send(from, Message::APPEND_RESPONSE, response);
+    SendReady();
     if (after_snapshot) std::exchange(after_snapshot, nullptr)();
   }
 
@@ -185,8 +240,12 @@ class Member {
       const bool stale = follower.mode == Mode::kReplicate ? response.index() <= follower.match
                                                            : response.index() != follower.next - 1;
       if (stale || follower.mode == Mode::kSnapshot) return;
-      follower = {std::min(response.index(), response.rejecthint() + 1), follower.match};
-      return Replicate(response.from());
+      const uint64_t next = follower.mode == Mode::kReplicate
+                                ? follower.match + 1
+                                : std::min(response.index(), response.rejecthint() + 1);
+      follower = {next, follower.match};
+      Replicate(response.from());
+      return;
     }
     if (response.index() <= follower.match) return;
     follower.match = response.index();
@@ -194,26 +253,54 @@ class Member {
         (follower.mode == Mode::kSnapshot && follower.match >= follower.snapshot_index)) {
       follower = {follower.match + 1, follower.match, Mode::kReplicate};
     }
-    if (follower.next <= last()) Replicate(response.from());
-    std::vector<uint64_t> ends = {last()};
-    for (const auto& [node, each] : followers_) ends.push_back(each.match);
-    std::sort(ends.rbegin(), ends.rend());
-    const uint64_t stored = ends[ends.size() / 2];
-    if (stored > commit_ && At(stored).term() == term_) Commit(stored);
+    follower.next = std::max(follower.next, follower.match + 1);
+    std::deque<uint64_t>& in_flight = follower.in_flight;
+    while (!in_flight.empty() && in_flight.front() <= follower.match) in_flight.pop_front();
+    while (follower.next <= last() && Replicate(response.from())) {
+    }
+    const auto has_stored = [&](uint64_t node) {
+      return node == id_ || followers_.at(node).match >= response.index();
+    };
+    if (response.index() > commit_ && At(response.index()).term() == term_ &&
+        HasQuorum(has_stored)) {
+      CommitAsLeader(response.index());
+    }
   }
 
-  void Replicate(uint64_t node) {
+  void CommitAsLeader(uint64_t index) {
+    const bool changes =
+        std::any_of(log_.begin() + (commit_ - first()) + 1, log_.begin() + (index - first()) + 1,
+                    [](const Entry& each) { return each.type() == Entry::CHANGE; });
+    Commit(index);
+    // A leader that removes itself sends no further heartbeat.
+    if (changes) SendHeartbeats();
+  }
+
+  // Sends the next append or a snapshot. Returns false if the follower must respond first.
+  bool Replicate(uint64_t node) {
     Follower& follower = followers_.at(node);
-    if (follower.paused || follower.mode == Mode::kSnapshot) return;
-    if (follower.next <= first()) return SendSnapshot(node);
+    if (follower.paused || follower.mode == Mode::kSnapshot ||
+        follower.in_flight.size() >= window) {
+      return false;
+    }
+    if (follower.next <= first()) {
+      SendSnapshot(node);
+      return true;
+    }
     Message append = After(follower.next - 1);
     append.set_commit(commit_);
-    for (uint64_t index = follower.next; index <= last(); ++index) {
-      *append.add_entries() = At(index);
+    uint64_t end = follower.next - 1;
+    for (size_t bytes = 0; end < last() && bytes < append_bytes_max;
+         bytes += At(end).data().size()) {
+      *append.add_entries() = At(++end);
     }
-    follower.paused = follower.mode == Mode::kProbe;
-    if (!follower.paused) follower.next = last() + 1;
+    if (end >= follower.next && follower.mode == Mode::kProbe) follower.paused = true;
+    if (end >= follower.next && follower.mode == Mode::kReplicate) {
+      follower.in_flight.push_back(end);
+      follower.next = end + 1;
+    }
     Send(node, Message::APPEND, std::move(append));
+    return true;
   }
 
   void SendSnapshot(uint64_t node) {
@@ -224,7 +311,7 @@ class Member {
     Snapshot::Metadata* const metadata = message.mutable_snapshot()->mutable_metadata();
     metadata->set_index(commit_);
     metadata->set_term(At(commit_).term());
-    for (const uint64_t voter : voters_) metadata->add_voters(voter);
+    *metadata->mutable_conf_state() = members_;
     ++snapshots_sent;
     Send(node, Message::SNAPSHOT, std::move(message));
   }
@@ -233,12 +320,18 @@ class Member {
     while (commit_ < index) {
       const Entry& entry = At(++commit_);
       absl::StrAppend(&state, entry.data().size(), ":", entry.data());
-      if (entry.type() != Entry::REMOVAL) continue;
-      const uint64_t node = std::stoull(entry.data());
-      voters_.erase(node);
-      followers_.erase(node);
-      network.RemoveMember(node);
-      network.SetMembers(voters_);
+      ConfState next;
+      if (entry.type() == Entry::CHANGE && next.ParseFromString(entry.data())) SetMembers(next);
+    }
+  }
+
+  void SetMembers(const ConfState& members) {
+    members_ = members;
+    network.SetMembers(members);
+    if (!leads()) return;
+    std::map<uint64_t, Follower> before = std::exchange(followers_, {});
+    for (const uint64_t node : Others()) {
+      followers_[node] = before.count(node) != 0 ? before[node] : Follower{last()};
     }
   }
 
@@ -259,7 +352,8 @@ class Member {
   }
 
   const uint64_t id_;
-  std::set<uint64_t> voters_;
+  ConfState members_;
+  std::vector<Message> ready_;
   uint64_t term_ = 0;
   uint64_t vote_ = 0;
   std::set<uint64_t> votes_;

@@ -1,78 +1,47 @@
-// Tests examples/raft_network.h with a Raft that has its own messages, and with single messages.
+// Tests RaftNetwork with a Raft that has its own messages, and with single messages.
 
-#include "examples/raft_network.h"
+#include "adapters/raft_network/raft_network.h"
 
 #include <gtest/gtest.h>
 
 #include <atomic>
 #include <chrono>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
 #include <set>
 #include <string>
+#include <thread>
 #include <tuple>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/match.h"
 #include "absl/time/clock.h"
-#include "examples/struct_fields.h"
 #include "tests/integration/own_raft.h"
+#include "tests/integration/raft_recorder.h"
 #include "tests/integration/tested_link.h"
 #include "tests/support/wait_until.h"
 
-namespace hawser {
+namespace hawser::raft_recorder {
 namespace {
 
 using own_raft::Member;
 using own_raft::Message;
-
-constexpr uint32_t kMessageBytesMax = 256 << 10;
-
-Options OptionsOf(NodeId node) {
-  Options options = OnlyTestedLink();
-  options.node_id = node;
-  options.cluster_id = "test";
-  options.message_bytes_max = kMessageBytesMax;
-  options.message_entries_max = 100;
-  options.peer_silent_ms = 60000;  // The machine can be busy.
-  return options;
-}
-
-PeerStatus PeerOf(Transport* transport, NodeId node) {
-  for (const PeerStatus& peer : transport->Describe().peers) {
-    if (peer.node == node) return peer;
-  }
-  return {};
-}
-
-template <typename Network>
-void Connect(Network* a, NodeId id_a, Network* b, NodeId id_b) {
-  a->SetAddress(id_b, b->transport()->listen_address());
-  b->SetAddress(id_a, a->transport()->listen_address());
-  ASSERT_TRUE(WaitUntil([&] {
-    return PeerOf(a->transport(), id_b).link == TestedLink() &&
-           PeerOf(b->transport(), id_a).link == TestedLink() && SendsOnTestedLink(b->transport());
-  }));
-}
-
-// Returns bytes in which each position is distinct.
-std::string Numbered(size_t bytes) {
-  std::string text;
-  while (text.size() < bytes) absl::StrAppend(&text, text.size(), " ");
-  return text.substr(0, bytes);
-}
+using own_raft::StateOf;
 
 // A cluster of the voters 1 to 3, which all run on the thread of the test.
 class RaftNetworkClusterTest : public ::testing::Test {
  protected:
-  void Start(NodeId node, uint64_t content_bytes_per_s = 0) {
-    auto started = std::make_unique<Member>(node, std::set<uint64_t>{1, 2, 3});
-    Options options = OptionsOf(node);
-    options.content_bytes_per_s_max = content_bytes_per_s;
-    ASSERT_TRUE(started->network.Start(options, {}).ok());
-    started->network.SetMembers({1, 2, 3});
+  void Start(NodeId node) { Start(OptionsOf(node)); }
+
+  // Nodes above 3 join, and know no members at first.
+  void Start(const Options& options, const std::set<NodeId>& removed = {}) {
+    const NodeId node = options.node_id;
+    auto started = std::make_unique<Member>(node, node <= 3 ? StateOf({1, 2, 3}) : StateOf({}));
+    ASSERT_TRUE(started->network.Start(options, {}, removed).ok());
+    started->network.SetMembers(started->members());
     for (const auto& [id, other] : members_) Connect(&other->network, id, &started->network, node);
     members_[node] = std::move(started);
   }
@@ -88,7 +57,7 @@ class RaftNetworkClusterTest : public ::testing::Test {
         leader().SendHeartbeats();
       }
       for (const auto& [id, each] : members_) {
-        if (id != paused) each->network.Deliver();
+        if (id != paused) each->Turn();
         if (done()) return true;
       }
       return false;
@@ -114,13 +83,45 @@ class RaftNetworkClusterTest : public ::testing::Test {
 
   // Starts member 3 when the leader has only a snapshot of at least `bytes` for it.
   void BeginSnapshot(size_t bytes, uint64_t content_bytes_per_s = 0) {
-    Start(1, content_bytes_per_s);
+    Options options = OptionsOf(1);
+    options.content_bytes_per_s_max = content_bytes_per_s;
+    Start(options);
     Start(2);
     Elect(1);
     while (leader().state.size() < bytes && !HasFailure()) Commit(Numbered(200000));
     leader().Compact();
     Start(3);
     ASSERT_TRUE(RunUntil([&] { return leader().snapshots_sent == 1; }));
+  }
+
+  void Change(const own_raft::ConfState& next, NodeId paused = 0) {
+    leader().Change(next);
+    ASSERT_TRUE(RunUntil([&] { return leader().has_committed_all(); }, paused));
+  }
+
+  void LeaveJoint() {
+    leader().LeaveJoint();
+    ASSERT_TRUE(RunUntil([&] { return leader().has_committed_all(); }));
+  }
+
+  void ExpectRemoved(NodeId node) {
+    EXPECT_TRUE(RunUntil([&] { return member(node).removals > 0; })) << node;
+    member(node).Turn();
+    EXPECT_EQ(member(node).removals, 1);
+    members_.erase(node);
+  }
+
+  // Returns the sets of voters by which the verdict of `node` judges the cluster.
+  std::set<std::vector<NodeId>> VoterSetsOf(NodeId node) {
+    std::set<std::vector<NodeId>> sets;
+    for (const VoterSet& set : member(node).network.transport()->Describe().voter_sets) {
+      sets.insert(set.voters);
+    }
+    return sets;
+  }
+
+  void ExpectVoterSets(NodeId node, const std::set<std::vector<NodeId>>& sets) {
+    EXPECT_TRUE(RunUntil([&] { return VoterSetsOf(node) == sets; })) << node;
   }
 
   std::map<NodeId, std::unique_ptr<Member>> members_;
@@ -208,43 +209,195 @@ TEST_F(RaftNetworkClusterTest, ElectionDuringSnapshotCausesOnlyOneMore) {
 TEST_F(RaftNetworkClusterTest, RemovedMemberLearnsOfItAndIsNoVoter) {
   for (const NodeId node : {1, 2, 3}) Start(node);
   Elect(1);
-  leader().Propose("3", own_raft::Entry::REMOVAL);
-  ASSERT_TRUE(RunUntil([&] { return leader().has_committed_all(); }, /*paused=*/3));
-  EXPECT_TRUE(RunUntil([&] { return member(3).removed; }));
-  members_.erase(3);
+  Change(StateOf({1, 2}), /*paused=*/3);
+  ExpectRemoved(3);
   Commit("without member 3");
   ExpectEqualStates();
   for (const NodeId node : {1, 2}) {
-    const TransportStatus status = member(node).network.transport()->Describe();
-    EXPECT_EQ(status.peers.size(), 1);
-    EXPECT_EQ(status.members.size(), 2);
-    EXPECT_FALSE(member(node).removed);
+    ExpectVoterSets(node, {{1, 2}});
+    EXPECT_EQ(member(node).network.transport()->Describe().peers.size(), 1);
+    EXPECT_EQ(member(node).network.removed(), std::set<NodeId>{3});
+    EXPECT_EQ(member(node).removals, 0);
   }
 }
 
-// A network whose Raft only records what it gets.
-template <typename Message, typename Fields = ProtobufFields<Message>>
-struct Recorder {
-  explicit Recorder(const Options& options) { EXPECT_TRUE(network.Start(options, {}).ok()); }
-
-  bool DeliverUntil(const std::function<bool()>& done) {
-    return WaitUntil([&] {
-      network.Deliver(std::chrono::milliseconds(10));
-      return done();
-    });
+TEST_F(RaftNetworkClusterTest, JointChangeKeepsTheOutgoingVotersUntilItEnds) {
+  for (const NodeId node : {1, 2, 3, 4, 5}) Start(node);
+  Elect(1);
+  Change(StateOf({1, 4, 5}, {1, 2, 3}));
+  Commit("needs member 2 or 3");
+  ExpectEqualStates();
+  for (const NodeId node : {1, 2, 4}) ExpectVoterSets(node, {{1, 4, 5}, {1, 2, 3}});
+  EXPECT_EQ(member(2).removals + member(3).removals, 0);
+  LeaveJoint();
+  for (const NodeId node : {2, 3}) ExpectRemoved(node);
+  Commit("needs member 4 or 5");
+  ExpectEqualStates();
+  for (const NodeId node : {1, 4, 5}) {
+    ExpectVoterSets(node, {{1, 4, 5}});
+    EXPECT_EQ(member(node).network.removed(), (std::set<NodeId>{2, 3}));
   }
-  bool AwaitMessages(size_t count) {
-    return DeliverUntil([&] { return messages.size() >= count; });
+}
+
+TEST_F(RaftNetworkClusterTest, LeaderLeavesAndDemotedVoterStaysAfterAJointSnapshot) {
+  for (const NodeId node : {1, 2, 3}) Start(node);
+  Elect(1);
+  Change(StateOf({2, 4}, {1, 2, 3}, {3}));
+  leader().Compact();
+  Start(4);
+  ExpectEqualStates();
+  EXPECT_GE(leader().snapshots_sent, 1);
+  ExpectVoterSets(4, {{2, 4}, {1, 2, 3}});
+  LeaveJoint();
+  leader().Turn();
+  EXPECT_EQ(leader().removals, 1);
+  members_.erase(1);
+  leader_ = 2;
+  ASSERT_TRUE(RunUntil([&] { return leader().members().voters_outgoing().empty(); }));
+  Elect(2);
+  Commit("with a learner");
+  ExpectEqualStates();
+  EXPECT_EQ(member(3).network.removed(), std::set<NodeId>{1});
+}
+
+TEST_F(RaftNetworkClusterTest, SnapshotThatSkipsAChangeRemovesTheMember) {
+  Start(1);
+  Start(2);
+  Elect(1);
+  Change(StateOf({1, 3}));
+  members_.erase(2);
+  leader().Compact();
+  Start(3);
+  ExpectEqualStates();
+  EXPECT_EQ(member(3).network.removed(), std::set<NodeId>{2});
+}
+
+// Member 2 restarts with the ConfState of the time before the removal, and replays its log.
+TEST_F(RaftNetworkClusterTest, MemberThatWasDownDuringItsRemovalLearnsOfItAfterRestarts) {
+  Start(1);
+  Start(2);
+  Elect(1);
+  Change(StateOf({1, 2}));
+  ExpectEqualStates();
+  const std::set<NodeId> removed = member(2).network.removed();
+  members_.clear();
+  Start(OptionsOf(2), removed);
+  Member three(3, StateOf({1, 2, 3}));
+  const std::string address = member(2).network.transport()->listen_address();
+  ASSERT_TRUE(three.network.Start(OptionsOf(3), {{2, address}}).ok());
+  three.network.SetMembers(three.members());
+  member(2).network.SetAddress(3, three.network.transport()->listen_address());
+  EXPECT_TRUE(WaitUntil([&] {
+    three.Turn();
+    return three.removals == 1;
+  }));
+  EXPECT_TRUE(member(2).network.transport()->Describe().peers.empty());
+}
+
+// Member 3 returns with a backlog that exceeds the leader's queue, and takes it slowly.
+class RaftNetworkBacklogTest : public RaftNetworkClusterTest {
+ protected:
+  static constexpr size_t kEntryBytes = 32 << 10;
+
+  // `limit` makes the queues of members 1 and 2 small.
+  void Begin(size_t window, const std::function<void(Options*)>& limit) {
+    for (const NodeId node : {1, 2}) {
+      Options options = OptionsOf(node);
+      limit(&options);
+      Start(options);
+      member(node).window = window;
+      member(node).append_bytes_max = kEntryBytes;
+    }
+    Elect(1);
+    for (int i = 1; i <= 600 && !HasFailure(); ++i) {
+      Write();
+      if (i % 10 == 0) Commit("");
+    }
+    Options options = OptionsOf(3);
+    options.leased_bytes_max = 2 * kMessageBytesMax;
+    Start(options);
   }
 
-  std::vector<Message> messages;
-  std::vector<bool> results;
-  std::atomic<int> wakes{0};
-  RaftNetwork<Message, Fields> network{
-      {[this](Message message) { messages.push_back(std::move(message)); }, [](NodeId) {},
-       [this](NodeId, bool succeeded) { results.push_back(succeeded); }, [] {},
-       [this] { ++wakes; }}};
+  static void LimitQueue(Options* options) { options->append_queue_bytes_max = 1 << 20; }
+
+  void Write() { leader().Propose(absl::StrCat(++writes_, data_)); }
+
+  uint64_t Refusals() {
+    const PeerStatus peer = PeerOf(leader().network.transport(), 3);
+    static_assert(SendRefusal(1) == SendResult::kQueueMessages);
+    static_assert(SendRefusal(2) == SendResult::kQueueBytes);
+    return peer.refused[1] + peer.refused[2];
+  }
+
+  void OpenGap() {
+    ASSERT_TRUE(RunUntil([&] { return Refusals() > 0; }));
+  }
+
+  // Writes continue at half of the rate at which member 3 stores entries.
+  void ExpectToCatchUp(int reads_per_round = 0) {
+    ASSERT_TRUE(RunUntil([&] { return member(3).state.size() > 2 * kEntryBytes; }));
+    size_t written = member(3).state.size();
+    EXPECT_TRUE(RunUntil([&] {
+      for (; written + 2 * kEntryBytes < member(3).state.size(); written += 2 * kEntryBytes)
+        Write();
+      for (int i = 0; i < reads_per_round; ++i) leader().OnHeartbeatResponse(3);
+      return member(3).state.size() == leader().state.size();
+    }));
+    Commit("last");
+    ExpectEqualStates();
+    EXPECT_LE(member(3).received_bytes, leader().state.size() * 13 / 10);
+  }
+
+  const std::string data_ = Numbered(kEntryBytes);
+  int writes_ = 0;
 };
+
+class RaftNetworkWindowTest : public RaftNetworkBacklogTest,
+                              public ::testing::WithParamInterface<size_t> {};
+
+TEST_P(RaftNetworkWindowTest, FollowerCatchesUpAfterAFullQueue) {
+  Begin(GetParam(), LimitQueue);
+  // Each response to the heartbeat of a read opens a full window by one append.
+  const int reads = GetParam() == 16 ? 40 : 0;
+  ExpectToCatchUp(reads);
+  EXPECT_GT(Refusals(), 0);
+}
+
+INSTANTIATE_TEST_SUITE_P(Windows, RaftNetworkWindowTest, ::testing::Values(16, 128, 512));
+
+TEST_F(RaftNetworkBacklogTest, FollowerCatchesUpWithASmallMemoryLimit) {
+  Begin(512, [](Options* options) { options->memory_bytes_max = 16 << 20; });
+  ExpectToCatchUp();
+  EXPECT_GT(Refusals(), 0);
+}
+
+TEST_F(RaftNetworkBacklogTest, FollowerCatchesUpIfTheQueueLimitsMessages) {
+  Begin(512, [](Options* options) { options->tuning.append_queue_messages_max = 64; });
+  ExpectToCatchUp();
+  EXPECT_GT(Refusals(), 0);
+}
+
+TEST_F(RaftNetworkBacklogTest, LeaderChangesTwiceWhileAGapIsOpen) {
+  Begin(512, LimitQueue);
+  OpenGap();
+  Elect(2);
+  OpenGap();
+  Elect(1);
+  ExpectToCatchUp();
+}
+
+TEST_F(RaftNetworkBacklogTest, AppendsContinueAfterACompactionWhileAGapIsOpen) {
+  Begin(512, LimitQueue);
+  OpenGap();
+  leader().Compact();
+  ExpectEqualStates();
+  Commit("after the snapshot");
+  ExpectEqualStates();
+  EXPECT_EQ(leader().snapshots_sent, 1);
+}
+
+template <typename Message>
+using Recorder = RecorderOf<RaftNetwork<Message>, Message>;
 
 Message MessageFor(NodeId node, Message::Type type) {
   Message message;
@@ -272,7 +425,7 @@ TEST(RaftNetworkTest, AllFieldsOfProtobufMessagesArrive) {
   std::vector<Message> sent = {MessageFor(2, Message::PROPOSAL), MessageFor(2, Message::SNAPSHOT),
                                MessageFor(2, Message::SNAPSHOT)};
   own_raft::Entry* const entry = sent[0].add_entries();
-  entry->set_type(own_raft::Entry::REMOVAL);
+  entry->set_type(own_raft::Entry::CHANGE);
   entry->set_term(9);
   entry->set_index(10);
   entry->set_data("data");
@@ -294,48 +447,18 @@ TEST(RaftNetworkTest, LastMessagesOfALeaderThatRemovesItselfArrive) {
   Connect(&leader->network, 1, &follower.network, 2);
   Message append = MessageFor(2, Message::APPEND);
   append.add_entries()->set_data(Numbered(100000));
+  leader->network.SetMembers(StateOf({1, 2}));
+  leader->network.SetMembers(StateOf({2}));
   for (size_t i = 0; i < kCount; ++i) leader->network.Send(append);
-  leader->network.RemoveMember(1);
   leader->network.Deliver();
+  EXPECT_EQ(leader->removals, 1);
   leader.reset();
   EXPECT_TRUE(follower.AwaitMessages(kCount));
 }
 
-struct PlainMessage {
-  struct Entry {
-    uint8_t type;
-    uint64_t term, index;
-    std::vector<uint8_t> data;
-  };
-  struct Metadata {
-    struct {
-      std::vector<uint64_t> nodes, learners;
-    } conf_state;
-    uint64_t index, term;
-  };
-
-  auto Fields() const {
-    const Metadata& metadata = snapshot.metadata;
-    return std::tie(type, to, from, term, log_term, index, commit, reject, reject_hint, context,
-                    snapshot.data, metadata.index, metadata.term, metadata.conf_state.nodes,
-                    metadata.conf_state.learners);
-  }
-
-  uint8_t type;
-  uint64_t to, from, term, log_term, index, commit;
-  bool reject;
-  uint64_t reject_hint;
-  std::vector<uint8_t> context;
-  std::vector<Entry> entries;
-  struct {
-    std::vector<uint8_t> data;
-    Metadata metadata;
-  } snapshot;
-};
-
 TEST(RaftNetworkTest, AllFieldsOfPlainStructsArrive) {
-  Recorder<PlainMessage, StructFields<PlainMessage>> a(OptionsOf(1));
-  Recorder<PlainMessage, StructFields<PlainMessage>> b(OptionsOf(2));
+  Recorder<PlainMessage> a(OptionsOf(1));
+  Recorder<PlainMessage> b(OptionsOf(2));
   Connect(&a.network, 1, &b.network, 2);
   const std::vector<uint8_t> data = {0, 255, 128};
   const PlainMessage proposal = {2, 2, 1, 3, 4, 5, 6, true, 7, {200}, {{1, 8, 9, data}}, {}};
@@ -376,17 +499,120 @@ TEST(RaftNetworkTest, RefusedSnapshotIsReportedAsFailed) {
   Recorder<Message> a(OptionsOf(1));
   a.network.Send(MessageFor(2, Message::SNAPSHOT));
   EXPECT_TRUE(a.DeliverUntil([&] { return a.results == std::vector<bool>{false}; }));
+  EXPECT_EQ(a.LinesWith("a snapshot for member 2 has failed: "), 1);
+}
+
+TEST(RaftNetworkTest, MessagesThatCanNeverBeSentAreLoggedWithTheirReason) {
+  Recorder<PlainMessage> a(OptionsOf(1));
+  Recorder<PlainMessage> b(OptionsOf(2));
+  Connect(&a.network, 1, &b.network, 2);
+  std::vector<PlainMessage> messages(5, {3, 2, 1, 3, 0, 0, 0, false, 0, {}, {{0, 3, 1, {}}}, {}});
+  messages[0].type = 30;
+  messages[1].entries[0].type = 3;
+  messages[2].entries[0].data.resize(kMessageBytesMax);
+  messages[2].entries.push_back({0, 3, 2, {}});  // Would only be rejected.
+  messages[3].to = 9;
+  messages[4].snapshot.data = {1};
+  for (int i = 0; i < 101; ++i) a.network.Send(messages);
+  for (const char* text :
+       {"type 30 (unknown) for member 2 cannot be sent: etcd-raft has no such",
+        "the type of an entry is above 2", "it exceeds message_bytes_max",
+        "member 9 cannot be sent: that member has no address", "it has a snapshot"}) {
+    EXPECT_EQ(a.LinesWith(text), 2) << text;
+  }
+  a.network.Deliver();
+  EXPECT_EQ(a.reports, 2);
+  EXPECT_EQ(PeerOf(a.network.transport(), 2).ledger.accepted.messages, 0);
+}
+
+TEST(RaftNetworkTest, ContainersOfMessagesAndOfPointersArriveInOrder) {
+  Recorder<Message> a(OptionsOf(1));
+  Recorder<Message> b(OptionsOf(2));
+  Connect(&a.network, 1, &b.network, 2);
+  std::vector<Message> values(2, MessageFor(2, Message::PROPOSAL));
+  values[1].add_entries()->set_data("second");
+  const std::vector<Message*> pointers = {&values[0], &values[1]};
+  std::deque<std::shared_ptr<Message>> shared;
+  std::vector<std::unique_ptr<const Message>> unique;
+  for (const Message& each : values) {
+    shared.push_back(std::make_shared<Message>(each));
+    unique.push_back(std::make_unique<Message>(each));
+  }
+  a.network.Send(values);
+  a.network.Send(pointers);
+  a.network.Send(shared);
+  a.network.Send(std::move(unique));
+  ASSERT_TRUE(b.AwaitMessages(8));
+  for (int i = 0; i < 8; ++i) EXPECT_EQ(b.messages[i].entries_size(), i % 2) << i;
+}
+
+TEST(RaftNetworkTest, FurtherFieldsFollowTheirEntriesAndSnapshots) {
+  Recorder<Message> a(OptionsOf(1));
+  Recorder<Message> b(OptionsOf(2));
+  Connect(&a.network, 1, &b.network, 2);
+  Message append = MessageFor(2, Message::APPEND);
+  for (int i = 0; i < 4; ++i) {  // Only the further fields make it too large.
+    own_raft::Entry* const entry = append.add_entries();
+    entry->set_type(own_raft::Entry::NORMAL);
+    entry->set_term(3);
+    entry->set_index(6 + i);
+    entry->set_data("data");
+    entry->mutable_unknown_fields()->AddLengthDelimited(6, Numbered(100000 + i));
+  }
+  a.network.Send(append);
+  ASSERT_TRUE(b.AwaitMessages(2));
+  for (int i = 0; i < 4; ++i) {
+    EXPECT_TRUE(b.messages[i / 2].entries(i % 2).SerializeAsString() ==
+                append.entries(i).SerializeAsString());
+  }
+  Message snapshot = MessageFor(2, Message::SNAPSHOT);
+  snapshot.mutable_unknown_fields()->AddVarint(13, 1);
+  snapshot.mutable_snapshot()->mutable_unknown_fields()->AddVarint(3, 2);
+  a.network.Send(snapshot);
+  ASSERT_TRUE(b.AwaitMessages(3));
+  EXPECT_TRUE(b.messages[2].SerializeAsString() == snapshot.SerializeAsString());
+}
+
+TEST(RaftNetworkTest, WakeEndsTheCurrentOrTheNextDeliver) {
+  Recorder<Message> a(OptionsOf(1));
+  Recorder<Message> b(OptionsOf(2));
+  Connect(&a.network, 1, &b.network, 2);
+  a.network.Wake();
+  a.network.Deliver(std::chrono::nanoseconds::max());
+  std::atomic<int> proposed{0};
+  std::atomic<int> taken{0};
+  std::thread client([&] {
+    for (int i = 1; i <= 200; ++i) {
+      proposed = i;
+      a.network.Wake();
+      while (taken < i) std::this_thread::yield();
+    }
+  });
+  while (taken < 200) {
+    a.network.Deliver(std::chrono::nanoseconds::max());
+    taken = proposed.load();
+  }
+  client.join();
+}
+
+TEST(RaftNetworkTest, DeliverWaitsAlsoAfterTheRemoval) {
+  Recorder<Message> a(OptionsOf(1));
+  a.network.SetMembers(StateOf({1, 2}));
+  a.network.SetMembers(StateOf({2}));
+  a.network.Deliver();
+  EXPECT_EQ(a.removals, 1);
+  const auto start = std::chrono::steady_clock::now();
+  a.network.Deliver(std::chrono::milliseconds(20));
+  EXPECT_GE(std::chrono::steady_clock::now() - start, std::chrono::milliseconds(20));
+  a.network.RemoveMember(1);
+  a.network.Deliver();
+  EXPECT_EQ(a.removals, 1);
 }
 
 TEST(RaftNetworkTest, FullQueueDropsMessagesWithAWarningAndWakesOnce) {
   constexpr size_t kMax = RaftNetwork<Message>::kWaitingMessagesMax;
-  std::atomic<bool> warned{false};
-  Options options = OptionsOf(2);
-  options.log_sink = [&](const LogLine& line) {
-    if (absl::StrContains(line.text, "has dropped 5 messages")) warned = true;
-  };
   Recorder<Message> a(OptionsOf(1));
-  Recorder<Message> b(options);
+  Recorder<Message> b(OptionsOf(2), /*has_event_loop=*/true);
   Connect(&a.network, 1, &b.network, 2);
   Message message = MessageFor(2, Message::PROPOSAL);
   message.clear_context();
@@ -396,11 +622,11 @@ TEST(RaftNetworkTest, FullQueueDropsMessagesWithAWarningAndWakesOnce) {
   EXPECT_EQ(b.wakes, 1);
   b.network.Deliver();
   EXPECT_EQ(b.messages.size(), kMax);
-  EXPECT_TRUE(warned);
+  EXPECT_EQ(b.LinesWith("has dropped 5 messages"), 1);
   a.network.Send(message);
   EXPECT_TRUE(WaitUntil([&] { return b.wakes == 2; }));
   EXPECT_TRUE(b.AwaitMessages(kMax + 1));
 }
 
 }  // namespace
-}  // namespace hawser
+}  // namespace hawser::raft_recorder

@@ -9,13 +9,19 @@
 // by then. etcd-raft sends such an append at the latest after the next response to a heartbeat.
 
 #include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <map>
 
 #include "codec/message_view.h"
+#include "transport/send_result.h"
 #include "transport/types.h"
 
 namespace hawser::raft_network_internal {
+
+constexpr bool IsQueueFull(SendResult result) {
+  return result == SendResult::kQueueBytes || result == SendResult::kQueueMessages;
+}
 
 // Removes the entries of `append` after the first `count`.
 inline void KeepEntries(size_t count, MessageView* append) {
@@ -25,40 +31,65 @@ inline void KeepEntries(size_t count, MessageView* append) {
   append->commit = std::min(append->commit, last);
 }
 
-// Knows the first append that the queue to each follower has refused, until the Raft goes back.
+// Knows the first append that the queue to each follower has refused, until the Raft has gone back.
 //
 // Each RaftNetwork owns one. Must be used on the Raft's thread.
 class AppendGaps {
  public:
-  // Returns true if the follower will reject `append`, whose entries therefore need not travel.
-  // Any other append closes the gap.
-  bool IsBehindGap(const MessageView& append) {
-    const auto gap = gaps_.find(append.to);
-    if (gap == gaps_.end()) return false;
-    if (append.term == gap->second.term && append.index > gap->second.index) return true;
-    gaps_.erase(gap);
+  // Takes each append before it is sent, and returns true if its entries need not travel.
+  bool IsUseless(const MessageView& append) {
+    const auto found = gaps_.find(append.to);
+    if (found == gaps_.end()) return false;
+    Gap& gap = found->second;
+    const bool same_term = append.term == gap.term;
+    if (same_term && gap.state == State::kProbing && append.index == gap.index) return true;
+    if (same_term && gap.state == State::kOpen) {
+      if (append.index > gap.index) return true;
+      gap = {State::kProbing, append.term, append.index};
+      if (!append.entries.empty()) return false;
+    }
+    gaps_.erase(found);
     return false;
   }
 
-  // Takes the result of each append, in the order in which the appends were sent.
-  void OnSent(const MessageView& append, bool queue_was_full) {
-    if (!IsBehindGap(append) && queue_was_full) gaps_[append.to] = {append.term, append.index};
+  // Takes the results of a batch in their order, after IsUseless has seen all its appends.
+  void OnSent(const MessageView& append, SendResult result) {
+    const auto found = gaps_.find(append.to);
+    const bool is_open = found != gaps_.end() && found->second.state == State::kOpen;
+    const bool behind =
+        is_open && append.term == found->second.term && append.index > found->second.index;
+    if (IsQueueFull(result)) {
+      if (!behind) gaps_[append.to] = {State::kOpen, append.term, append.index};
+    } else if (result != SendResult::kAccepted || (is_open && !behind)) {
+      gaps_.erase(append.to);
+    }
   }
 
-  // Closes the gap if the follower has the entries from elsewhere, such as a snapshot, because the
-  // Raft then never goes back. A rejection closes nothing: the next Ready can still have appends
-  // that the Raft has made before it.
+  // Takes each received message.
   void OnReceived(const MessageView& message) {
-    if (message.type != MessageType::kAppResp || message.reject) return;
-    const auto gap = gaps_.find(message.from);
-    if (gap == gaps_.end()) return;
-    if (message.term >= gap->second.term && message.index > gap->second.index) gaps_.erase(gap);
+    if (message.type != MessageType::kAppResp) return;
+    const auto found = gaps_.find(message.from);
+    if (found == gaps_.end() || message.term < found->second.term) return;
+    const Gap& gap = found->second;
+    // If the follower has the entries from elsewhere, such as a snapshot, the Raft never goes back.
+    // A rejection closes no gap: the next Ready can have appends that the Raft has made before it.
+    const bool has_entries = !message.reject && message.index > gap.index;
+    const bool ends_probe = gap.state == State::kProbing && message.index == gap.index;
+    if (has_entries || ends_probe) gaps_.erase(found);
   }
 
  private:
+  enum class State {
+    // The follower will reject each append behind `index`.
+    kOpen,
+    // The Raft has gone back to `index`, and repeats that append for each response to a heartbeat,
+    // so for each read. If the first copy is lost, the response to an empty one ends this state.
+    kProbing,
+  };
   struct Gap {
+    State state;
     uint64_t term;
-    uint64_t index;  // Of the entry before the first refused one.
+    uint64_t index;
   };
 
   std::map<NodeId, Gap> gaps_;

@@ -51,7 +51,7 @@ class Sender {
   // large, and then leaves out the later parts.
   bool Add(MessageView view) {
     const bool is_append = view.type == MessageType::kApp;
-    if (is_append && gaps_.IsBehindGap(view)) KeepEntries(0, &view);
+    if (is_append && gaps_.IsUseless(view)) KeepEntries(0, &view);
     const size_t count = view.entries.size();
     const int64_t bytes = PayloadBytes(view);
     const bool fits =
@@ -110,9 +110,8 @@ class Sender {
 
   void OnResult(const MessageView& view, SendResult result) {
     if (view.type == MessageType::kApp) {
-      const bool full = result == SendResult::kQueueBytes || result == SendResult::kQueueMessages;
-      gaps_.OnSent(view, full);
-      if (full) return;
+      gaps_.OnSent(view, result);
+      if (IsQueueFull(result)) return;
     }
     switch (result) {
       case SendResult::kAccepted:

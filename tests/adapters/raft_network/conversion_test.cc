@@ -1,0 +1,204 @@
+#include "adapters/raft_network/internal/conversion.h"
+
+#include <gtest/gtest.h>
+
+#include <cstdint>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "adapters/raft_network/internal/type_numbers.h"
+#include "codec/raftpb_wire.h"
+#include "tests/adapters/raft_network/ports.pb.h"
+
+namespace hawser::raft_network_internal {
+namespace {
+
+// Returns what a receiver makes of `message`. Sets `further` to whether further fields travel.
+template <typename Message, typename Fields = DefaultFields<Message>>
+Message Carried(const Message& message, bool* further = nullptr) {
+  ViewStorage storage;
+  MessageView view = Fields::ViewOf(message, &storage.entries);
+  EXPECT_TRUE((Conversion<Message, Fields>::AddFurther(message, &storage, &view).ok()));
+  EXPECT_TRUE(IsEncodable(view));
+  if (further != nullptr) *further = HasUnknownFields(view);
+  Message copy = Fields::CopyOf(view);
+  if (view.type == MessageType::kSnap) {
+    EXPECT_TRUE(Fields::SetSnapshot(Fields::SnapshotMetadata(message),
+                                    std::string(Fields::SnapshotData(message)), &copy));
+  }
+  EXPECT_TRUE((Conversion<Message, Fields>::SetFurther(FurtherFieldsIn(view), &copy)));
+  return copy;
+}
+
+ports::Message Append(uint64_t number) {
+  ports::Message message;
+  message.set_msg_type(ports::MsgAppend);
+  message.set_to(number);
+  message.set_term(number);
+  message.set_log_term(number);
+  message.set_reject_hint(number);
+  for (const size_t size : {0, 1, 127, 128, 20000}) {
+    ports::Entry* const entry = message.add_entries();
+    entry->set_index(number);
+    entry->set_data(std::string(size, 'd'));
+  }
+  return message;
+}
+
+void ExpectToArrive(const ports::Message& message, bool expected_further) {
+  bool further = false;
+  EXPECT_TRUE(Carried(message, &further).SerializeAsString() == message.SerializeAsString());
+  EXPECT_EQ(further, expected_further);
+}
+
+TEST(ProtobufFieldsTest, SmallestFurtherFieldIsFoundBesideNumbersOfEachLength) {
+  for (int bits = 0; bits < 64; ++bits) {
+    for (const uint64_t number : {(uint64_t{1} << bits) - 1, uint64_t{1} << bits}) {
+      ports::Message message = Append(number);
+      ExpectToArrive(message, /*expected_further=*/false);
+      // The size of the known fields is exact, so that an ordinary append is not copied.
+      const ports::Entry& entry = message.entries(bits % 5);
+      EXPECT_EQ(KnownOfEntry<ports::Entry>::SizeIn(entry), entry.ByteSizeLong());
+      message.set_request_snapshot(1);
+      ExpectToArrive(message, /*expected_further=*/true);
+      message = Append(number);
+      message.mutable_entries(bits % 5)->set_context(std::string(1 + bits * bits * 5, 'c'));
+      ExpectToArrive(message, /*expected_further=*/true);
+    }
+  }
+}
+
+TEST(ProtobufFieldsTest, FurtherFieldIsFoundBesideFixedNumbers) {
+  ports::FixedMessage message;
+  message.set_to(UINT64_MAX);
+  message.set_priority(1);
+  EXPECT_EQ(Carried(message).priority(), 1);
+}
+
+TEST(ProtobufFieldsTest, SnapshotsArriveWithFurtherFieldsAndInOtherMessages) {
+  ports::Message message;
+  message.set_msg_type(ports::MsgSnapshot);
+  message.mutable_snapshot()->set_data("state");
+  message.mutable_snapshot()->mutable_metadata()->set_index(5);
+  ExpectToArrive(message, /*expected_further=*/false);
+  message.mutable_snapshot()->set_file("name");
+  ExpectToArrive(message, /*expected_further=*/true);
+  message.set_msg_type(ports::MsgAppend);
+  ExpectToArrive(message, /*expected_further=*/true);
+}
+
+TEST(ProtobufFieldsTest, EmptySnapshotOfAnAppendDoesNotTravel) {
+  ports::Message message = Append(1);
+  message.mutable_snapshot()->mutable_metadata();
+  bool further = true;
+  Carried(message, &further);
+  EXPECT_FALSE(further);
+}
+
+// Carries the first element of `route` as the vote.
+struct RouteFields : ProtobufFields<ports::Message> {
+  static MessageView ViewOf(const ports::Message& message, std::vector<EntryView>* entries) {
+    MessageView view = ProtobufFields::ViewOf(message, entries);
+    view.vote = message.route(0);
+    return view;
+  }
+  static ports::Message CopyOf(const MessageView& view) {
+    ports::Message message = ProtobufFields::CopyOf(view);
+    message.add_route(view.vote);
+    return message;
+  }
+};
+
+TEST(ProtobufFieldsTest, ListThatADerivedStructCarriesIsNotRepeated) {
+  ports::Message message = Append(1);
+  message.add_route(9);
+  EXPECT_EQ((Carried<ports::Message, RouteFields>(message).route_size()), 1);
+}
+
+TEST(ProtobufFieldsTest, TypesWithOtherNumbersAreNamedAndLargeOnesAreInvalid) {
+  EXPECT_EQ(MisnumberedTypes<ports::Message>(), "MsgTransferLeader is 11 instead of 13");
+  ports::Message message;
+  message.set_msg_type(ports::MsgLarge);
+  std::vector<EntryView> entries;
+  EXPECT_FALSE(IsEncodable(ProtobufFields<ports::Message>::ViewOf(message, &entries)));
+}
+
+struct JointState {
+  std::set<uint64_t> voters, learners, voters_outgoing, learners_next;
+  bool auto_leave = false;
+};
+struct SimpleState {
+  std::vector<uint64_t> nodes, learners;
+};
+
+template <typename ConfState>
+struct Plain {
+  struct Entry {
+    int type = 0;
+    uint64_t term = 0, index = 0;
+    std::string data;
+    std::vector<char> context;
+  };
+
+  int type = 7;
+  uint64_t to = 0, from = 0, term = 0, logTerm = 0, index = 0, commit = 0, rejectHint = 0, vote = 0;
+  int64_t priority = 0;
+  bool reject = false;
+  std::string context;
+  std::vector<Entry> entries;
+  std::vector<Plain> responses;
+  struct {
+    std::string data;
+    struct {
+      ConfState conf_state;
+      uint64_t index = 8, term = 9;
+    } metadata;
+  } snapshot;
+};
+
+TEST(PlainFieldsTest, OptionalFieldsArrive) {
+  Plain<SimpleState> message;
+  RequireKnownFields(message);
+  message.type = 3;
+  message.entries.resize(2);
+  bool further = true;
+  Carried(message, &further);
+  EXPECT_FALSE(further);
+  message.vote = 4;
+  message.priority = -5;
+  message.entries[1].context = {'c'};
+  const Plain<SimpleState> copy = Carried(message);
+  EXPECT_EQ(copy.vote, 4);
+  EXPECT_EQ(copy.priority, -5);
+  EXPECT_TRUE(copy.entries[0].context.empty());
+  EXPECT_EQ(copy.entries[1].context, message.entries[1].context);
+}
+
+TEST(PlainFieldsTest, ResponsesAreRefused) {
+  Plain<SimpleState> message;
+  message.responses.resize(1);
+  FurtherFields further;
+  EXPECT_EQ(PlainFields<Plain<SimpleState>>::GetFurther(message, &further).message(),
+            "it has responses");
+}
+
+TEST(PlainFieldsTest, OnlyAJointSnapshotHasTheLongerMetadataAndNeedsAllLists) {
+  using Fields = PlainFields<Plain<JointState>>;
+  Plain<JointState> message;
+  RequireKnownFields(message);
+  message.snapshot.metadata.conf_state = {{1, 2}, {3}, {}, {}, false};
+  EXPECT_EQ(Fields::SnapshotMetadata(message), "8;9;1,2;3");
+  message.snapshot.metadata.conf_state = {{1, 2}, {3}, {1, 4}, {4}, true};
+  const std::string text = "8;9;1,2;3;1,4;4;1";
+  EXPECT_EQ(Fields::SnapshotMetadata(message), text);
+  EXPECT_EQ(Fields::SnapshotMetadata(Carried(message)), text);
+  Plain<SimpleState> simple;
+  EXPECT_FALSE(PlainFields<Plain<SimpleState>>::SetSnapshot(text, "", &simple));
+  for (const char* malformed : {"", "8;9;1", "8;9;x;", "8;9;;;;", "8;9;;;;;2"}) {
+    EXPECT_FALSE(Fields::SetSnapshot(malformed, "", &message)) << malformed;
+  }
+}
+
+}  // namespace
+}  // namespace hawser::raft_network_internal
