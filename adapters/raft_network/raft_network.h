@@ -79,16 +79,20 @@ class RaftNetwork : private RaftHandler {
 
   // Starts the transport. `addresses` has "host:port" of each known member, and can have this node.
   // `removed` is what removed() has returned before a restart.
+  // Unless the Raft has `wake`, LoopMode::kThread becomes kShared.
   // Errors: those of Transport::Create, SetPeerOnDemand and Start.
   absl::Status Start(Options options, const std::map<NodeId, std::string>& addresses,
                      const std::set<NodeId>& removed = {}) {
     // Disconnects a former member of whose removal this node does not know.
     if (options.peer_idle_ms == 0) options.peer_idle_ms = 5000;
+    if (options.loop_mode == LoopMode::kThread && !raft_.wake)
+      options.loop_mode = LoopMode::kShared;
     options_ = std::move(options);
     auto transport = Transport::Create(options_, this);
     if (!transport.ok()) return transport.status();
     transport_ = *std::move(transport);
     sender_.emplace(transport_.get(), &warnings_);
+    if (options_.loop_mode == LoopMode::kShared) inbox_.WaitIn(transport_.get());
     WarnOfTypeNumbers();
     for (const NodeId node : removed) Remove(node, Cause::kRestored);
     for (const auto& [node, address] : addresses) {
@@ -133,7 +137,8 @@ class RaftNetwork : private RaftHandler {
 
   // Sends all messages of a Ready, which is faster than one by one. `messages` is a container of
   // messages, or of plain or smart pointers to them.
-  template <typename Messages, typename = decltype(std::begin(std::declval<Messages&>()))>
+  template <typename Messages, typename = decltype(std::begin(std::declval<Messages&>())),
+            typename = std::enable_if_t<!std::is_convertible_v<Messages, Message>>>
   void Send(Messages&& messages) {
     if constexpr (std::is_same_v<Messages, std::vector<Message>>) {
       SendAll(std::make_move_iterator(messages.begin()), std::make_move_iterator(messages.end()));
@@ -142,7 +147,8 @@ class RaftNetwork : private RaftHandler {
     }
   }
 
-  // Passes everything that has arrived to the Raft. If there is nothing, waits up to `patience`.
+  // Passes everything that has arrived to the Raft. If there is nothing, waits up to `patience`,
+  // and runs the event loop meanwhile, so do not hold a lock that Options::log_sink takes.
   // If this member has been removed, also waits up to 5 s until its last messages have arrived.
   void Deliver(std::chrono::nanoseconds patience = {}) {
     Arrivals arrivals = inbox_.Take(patience);
@@ -150,6 +156,7 @@ class RaftNetwork : private RaftHandler {
       if (snapshots_.OnResult(result)) raft_.report_snapshot(result.node, result.succeeded);
     }
     for (const NodeId node : arrivals.unreachable) raft_.report_unreachable(node);
+    if (sender_.has_value()) sender_->gaps().OnRound();
     for (OwnedMessage& each : arrivals.messages) {
       const OwnedMessage message = std::move(each);  // Releases its memory after the step.
       Step(message.view());
@@ -244,7 +251,8 @@ class RaftNetwork : private RaftHandler {
   void SendAll(Iterator each, Iterator end) {
     sender_->Begin();
     for (; each != end; ++each) {
-      if constexpr (std::is_base_of_v<Message, std::decay_t<decltype(*each)>>) {
+      using Element = std::decay_t<decltype(*each)>;
+      if constexpr (std::is_same_v<Message, Element> || std::is_base_of_v<Message, Element>) {
         static_assert(std::is_reference_v<decltype(*each)>, "the container must hold its messages");
         Add(*each);
       } else {

@@ -595,6 +595,28 @@ TEST(RaftNetworkTest, WakeEndsTheCurrentOrTheNextDeliver) {
   client.join();
 }
 
+TEST(RaftNetworkTest, MessagesSnapshotsAndTheirResultsEndAnUnlimitedDeliver) {
+  Recorder<Message> a(OptionsOf(1));
+  Recorder<Message> b(OptionsOf(2));
+  Connect(&a.network, 1, &b.network, 2);
+  std::thread follower([&] {
+    while (b.messages.size() < 2) b.network.Deliver(std::chrono::nanoseconds::max());
+  });
+  a.network.Send(MessageFor(2, Message::PROPOSAL));
+  a.network.Send(MessageFor(2, Message::SNAPSHOT));
+  while (a.results.empty()) a.network.Deliver(std::chrono::nanoseconds::max());
+  follower.join();
+  EXPECT_EQ(a.results, std::vector<bool>{true});
+}
+
+TEST(RaftNetworkTest, OnlyARaftWithoutAnEventLoopSharesThatOfTheTransport) {
+  Recorder<Message> a(OptionsOf(1));
+  Recorder<Message> b(OptionsOf(2), /*has_event_loop=*/true);
+  Connect(&a.network, 1, &b.network, 2);
+  EXPECT_GE(a.network.transport()->Poll(absl::InfinitePast()), 0);
+  EXPECT_EQ(b.network.transport()->Poll(absl::InfinitePast()), -1);
+}
+
 TEST(RaftNetworkTest, DeliverWaitsAlsoAfterTheRemoval) {
   Recorder<Message> a(OptionsOf(1));
   a.network.SetMembers(StateOf({1, 2}));

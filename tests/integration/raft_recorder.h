@@ -42,8 +42,8 @@ inline PeerStatus PeerOf(Transport* transport, NodeId node) {
   return {};
 }
 
-template <typename Network>
-void Connect(Network* a, NodeId id_a, Network* b, NodeId id_b) {
+template <typename A, typename B>
+void Connect(A* a, NodeId id_a, B* b, NodeId id_b) {
   a->SetAddress(id_b, b->transport()->listen_address());
   b->SetAddress(id_a, a->transport()->listen_address());
   ASSERT_TRUE(WaitUntil([&] {

@@ -11,6 +11,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <iterator>
 #include <map>
 
 #include "codec/message_view.h"
@@ -41,12 +42,13 @@ class AppendGaps {
     const auto found = gaps_.find(append.to);
     if (found == gaps_.end()) return false;
     Gap& gap = found->second;
-    const bool same_term = append.term == gap.term;
-    if (same_term && gap.state == State::kProbing && append.index == gap.index) return true;
-    if (same_term && gap.state == State::kOpen) {
-      if (append.index > gap.index) return true;
-      gap = {State::kProbing, append.term, append.index};
-      if (!append.entries.empty()) return false;
+    if (append.term == gap.term) {
+      const bool is_open = gap.state == State::kOpen;
+      if (is_open ? append.index > gap.index : append.index == gap.index) return true;
+      if (append.index <= gap.index && !append.entries.empty()) {
+        gap = {State::kProbing, append.term, append.index};
+        return false;
+      }
     }
     gaps_.erase(found);
     return false;
@@ -70,12 +72,22 @@ class AppendGaps {
     if (message.type != MessageType::kAppResp) return;
     const auto found = gaps_.find(message.from);
     if (found == gaps_.end() || message.term < found->second.term) return;
-    const Gap& gap = found->second;
+    Gap& gap = found->second;
     // If the follower has the entries from elsewhere, such as a snapshot, the Raft never goes back.
     // A rejection closes no gap: the next Ready can have appends that the Raft has made before it.
     const bool has_entries = !message.reject && message.index > gap.index;
-    const bool ends_probe = gap.state == State::kProbing && message.index == gap.index;
-    if (has_entries || ends_probe) gaps_.erase(found);
+    if (gap.state == State::kOpen) {
+      if (has_entries) gaps_.erase(found);
+    } else if (has_entries || message.index == gap.index) {
+      gap.state = State::kResponded;
+    }
+  }
+
+  // Must be called before each round of received messages.
+  void OnRound() {
+    for (auto each = gaps_.begin(); each != gaps_.end();) {
+      each = each->second.state == State::kResponded ? gaps_.erase(each) : std::next(each);
+    }
   }
 
  private:
@@ -85,6 +97,8 @@ class AppendGaps {
     // The Raft has gone back to `index`, and repeats that append for each response to a heartbeat,
     // so for each read. If the first copy is lost, the response to an empty one ends this state.
     kProbing,
+    // The follower has responded, but the Ready of this round can still have repetitions.
+    kResponded,
   };
   struct Gap {
     State state;

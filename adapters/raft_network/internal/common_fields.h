@@ -62,6 +62,7 @@ struct CommonFields {
     SetNumber<RejectHintField<Message>>(&message, view.reject_hint);
     if (!view.context.empty()) SetBytes<field::context>(&message, view.context);
     if constexpr (kIsProtobuf<Message>) {
+      message.mutable_entries()->Reserve(static_cast<int>(view.entries.size()));
       for (const EntryView& each : view.entries) CopyEntry(each, message.add_entries());
     } else {
       message.entries.resize(view.entries.size());

@@ -66,8 +66,11 @@ TEST_F(AppendGapsTest, FollowerWithTheEntriesClosesTheGap) {
 TEST_F(AppendGapsTest, RepeatedProbeIsEmptyUntilItHasAResponse) {
   EXPECT_TRUE(Send(10));
   Respond(12, /*reject=*/true);
+  gaps_.OnRound();
   EXPECT_FALSE(Send(10));
   Respond(10, /*reject=*/false);  // The first copy was lost.
+  EXPECT_FALSE(Send(10));
+  gaps_.OnRound();
   EXPECT_TRUE(Send(10));
 }
 
