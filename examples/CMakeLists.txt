@@ -23,6 +23,11 @@ if(TARGET hawser::admin${suffix})
   target_link_libraries(replicated_log PRIVATE hawser::admin${suffix})
 endif()
 
+# Three members of a Raft with a Ready loop, over RaftNetwork.
+find_package(Threads REQUIRED)
+add_executable(ready_loop ready_loop.cc)
+target_link_libraries(ready_loop PRIVATE hawser::raft_network${suffix} Threads::Threads)
+
 # Two nodes that exchange raftpb messages.
 add_executable(two_nodes_raftpb two_nodes_raftpb.cc)
 target_link_libraries(two_nodes_raftpb PRIVATE hawser::raftpb${suffix})

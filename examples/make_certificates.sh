@@ -1,9 +1,14 @@
 #!/bin/sh
 # Creates the files of replicated_log.cc in the current directory: a CA, certificates for three
 # nodes and an operator, the token that permits changes, and the flags for hawserctl.
+# Afterwards, `make_certificates.sh ID...` adds certificates for further nodes.
 set -eu
-[ ! -e ca.key ] || { echo "ca.key exists already; use another directory" >&2; exit 1; }
 umask 077
+
+fail() {
+  echo "$1" >&2
+  exit 1
+}
 
 # certificate NAME ARGUMENT...: creates NAME.key and NAME.crt.
 certificate() {
@@ -19,8 +24,25 @@ issue() {
     -addext "subjectAltName=$2"
 }
 
+# issue_nodes ID...: creates the certificate of each node.
+issue_nodes() {
+  for id in "$@"; do
+    case $id in '' | 0* | *[!0-9]*) fail "$id is not the id of a node" ;; esac
+    [ ! -e "node$id.key" ] || fail "node$id.key exists already"
+    names=URI:hawser://log/$id
+    if [ ${#id} -le 3 ] && [ "$id" -le 254 ]; then names=$names,IP:127.0.0.$id; fi
+    issue "node$id" "$names"
+  done
+}
+
+if [ $# -gt 0 ]; then
+  [ -e ca.key ] || fail "there is no ca.key; run this script without arguments first"
+  issue_nodes "$@"
+  exit
+fi
+[ ! -e ca.key ] || fail "ca.key exists already; name further nodes, or use another directory"
 certificate ca
-for id in 1 2 3; do issue "node$id" "URI:hawser://log/$id,IP:127.0.0.$id"; done
+issue_nodes 1 2 3
 issue operator DNS:operator
 openssl rand -hex 32 > admin.token
 cat > hawserctl.conf << END

@@ -122,6 +122,12 @@ class ExamplesTest(unittest.TestCase):
         shutil.rmtree(data)
         self.assertIn("applied: command 3\n3 of 3 commands applied", output)
 
+    def check_ready_loop(self, program: str) -> None:
+        # Writes that wait for a tick would need 100 s.
+        output = self.output_of(program)
+        self.assertRegex(output, r"1000 writes took \d+ us each\n")
+        self.assertEqual(["3"], re.findall(r"member (\d) was removed", output))
+
     def needs_hawser(self, program):
         dynamic = installed.run(["readelf", "-d", program])
         return "[libhawser" in dynamic
@@ -138,6 +144,7 @@ class ExamplesTest(unittest.TestCase):
         self.assertIn('Data: "command 1"', self.output_of(os.path.join(build, "two_nodes_raftpb")))
         self.check_one_server(os.path.join(build, "one_server"))
         self.check_members(os.path.join(build, "member"))
+        self.check_ready_loop(os.path.join(build, "ready_loop"))
         return [self.needs_hawser(os.path.join(build, program))
                 for program in ("hello", "two_nodes_raftpb", "one_server", "member")]
 
@@ -295,6 +302,34 @@ class ExamplesTest(unittest.TestCase):
                 program = self.link("g++", objects, *(name + suffix for name in packages),
                                     "hawser" + suffix, "grpc++")
                 self.assertEqual("mine theirs 1 1 1 1\n", self.output_of(program))
+
+    def test_struct_with_an_unknown_field_fails_the_build(self) -> None:
+        with open(os.path.join(EXAMPLES, "toy_raft.h"), encoding="utf-8") as file:
+            structs = file.read().replace("  uint64_t term = 1;\n  uint64_t index = 0;\n",
+                                          "  bool more;\n  uint64_t term, index;\n"
+                                          "  Entry(...) {}\n")
+        source = structs.split("struct Ready")[0] + """}
+            #endif
+            #include "hawser/adapters/raft_network/raft_network.h"
+            hawser::RaftNetwork<toy::Message> network({});"""
+        flags = self.flags_of("--cflags", "hawser-raft-network")
+        result = subprocess.run([*CXX, "-fsyntax-only", "-xc++", "-", *flags], input=source,
+                                capture_output=True, text=True, check=False)
+        self.assertRegex(result.stderr,
+                         r"(?s)StructHasAFieldThatWouldNotArrive[^\n]*toy::Entry.*error")
+
+    def test_certificates_are_added_for_further_nodes(self) -> None:
+        directory = os.path.join(self.scratch, "certificates")
+        os.mkdir(directory)
+        script = ["sh", os.path.join(EXAMPLES, "make_certificates.sh")]
+        installed.run(script, cwd=directory)
+        installed.run([*script, "4"], cwd=directory)
+        installed.run(["openssl", "verify", "-CAfile", "ca.crt", "node1.crt", "node4.crt"],
+                      cwd=directory)
+        for arguments in ([], ["4"], ["x"]):
+            result = subprocess.run(script + arguments, cwd=directory, capture_output=True,
+                                    check=False)
+            self.assertEqual(1, result.returncode, arguments)
 
     def test_hawserctl(self):
         program = os.path.join(self.prefix, "bin", "hawserctl")

@@ -29,16 +29,16 @@ SERVER = r"""#include <chrono>
 #include <cstdio>
 #include <string>
 
+#include "hawser/adapters/raft_network/raft_network.h"
 #include "own_raft.pb.h"
-#include "raft_network.h"
 
 int main() {
   std::string received;
-  const RaftNetwork<own_raft::Message>::Raft raft = {
+  const hawser::RaftNetwork<own_raft::Message>::Raft raft = {
       [&](const own_raft::Message& message) { received = message.snapshot().data(); },
       [](uint64_t) {}, [](uint64_t, bool) {}, [] {}};
-  RaftNetwork<own_raft::Message> follower(raft);
-  RaftNetwork<own_raft::Message> leader(raft);
+  hawser::RaftNetwork<own_raft::Message> follower(raft);
+  hawser::RaftNetwork<own_raft::Message> leader(raft);
   hawser::Options options;
   options.cluster_id = "test";
   options.node_id = 2;
@@ -95,7 +95,6 @@ class OwnProtobufTest(ProjectTest):
 
     def test_subproject_uses_the_libraries_of_the_project(self) -> None:
         self.make_project("A project with its own protobuf")
-        shutil.copy(f"{ROOT}/examples/raft_network.h", self.directory)
         shutil.copy(f"{ROOT}/tests/integration/own_raft.proto", self.directory)
         Path(self.directory, "server.cc").write_text(SERVER)
         output = self.shell("cmake -S . -B build -G Ninja -DCMAKE_CXX_FLAGS=-DNDEBUG && "
