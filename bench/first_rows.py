@@ -23,6 +23,8 @@ from waiting import Broken  # noqa: E402
 TIME_LIMIT_S = 300
 FAULTS = ratios.ROUNDS_MIN
 GAP_MS = 300
+# At this many writes a second, all members sleep between two of them.
+OCCASIONAL_RATE = 2000
 LINKS = {100: "100 Mbit/s", 1000: "1 Gbit/s"}
 # Entries are random parts of so many bytes, which is much more than the history of a stream.
 ORDERS_BYTES = 32 << 20
@@ -160,26 +162,38 @@ def _card_for_polling(programs: Path) -> Path:
     return card
 
 
+def _commit_row(programs: Path, name: str, contestants: tuple[str, str], turns_per_start: int,
+                *flags: str) -> Row:
+    """Returns the median commit times of a contestant on the card, and of one on gRPC."""
+    card = _card_for_polling(programs)
+    with tempfile.TemporaryDirectory() as directory:
+        series, _ = _replicate(programs, "p50_us", f"--contestants={','.join(contestants)}",
+                               f"--turns={turns_per_start}", *flags,
+                               variables=(f"HAWSER_CARD={directory}", f"LD_PRELOAD={card}"))
+    rdma, grpc = (series[each] for each in contestants)
+    note = (f"{name}: {rdma.count(0)} of {len(rdma)} measurements were left out, because a stream "
+            "fell back to gRPC.")
+    return compared(name, "Hawser on gRPC", rdma, grpc, turns_per_start)._replace(
+        note=note if 0 in rdma else "")
+
+
 def commit_time(programs: Path) -> list[Row]:
-    card = _card_for_polling(programs)
-    with tempfile.TemporaryDirectory() as directory:
-        series, _ = _replicate(programs, "p50_us", "--contestants=hawser_rdma,hawser", "--depth=1",
-                               "--followers=1", "--placement=spin", "--seconds=0.1", "--rounds=7",
-                               variables=(f"HAWSER_CARD={directory}", f"LD_PRELOAD={card}"))
-    return [compared("commit in us, emulated RDMA, polled", "Hawser on gRPC",
-                     series["hawser_rdma"], series["hawser"])]
+    return [_commit_row(programs, "commit in us, emulated RDMA, polled", ("hawser_rdma", "hawser"),
+                        1, "--depth=1", "--followers=1", "--placement=spin", "--seconds=0.1",
+                        "--rounds=7")]
 
 
-def default_commit_time(programs: Path) -> list[Row]:
-    card = _card_for_polling(programs)
-    with tempfile.TemporaryDirectory() as directory:
-        series, _ = _replicate(programs, "p50_us", "--contestants=hawser_rdma_thread,hawser_thread",
-                               "--tls", "--entry_bytes=256", "--depth=1", "--placement=split",
-                               "--storage=copy", "--seconds=0.05", "--rounds=5", "--turns=5",
-                               variables=(f"HAWSER_CARD={directory}", f"LD_PRELOAD={card}"))
-    return [compared("commit in us, RDMA, defaults, TLS", "Hawser on gRPC",
-                     series["hawser_rdma_thread"], series["hawser_thread"], per_start=5)._replace(
-        note="With the defaults, three members have a Raft thread each. Entries have 256 bytes.")]
+def raft_thread_commit_times(programs: Path) -> list[Row]:
+    busy, occasional = (
+        _commit_row(programs, f"commit in us, RDMA, TLS, {words}",
+                    ("hawser_rdma_shared", "hawser_shared"), 5, load, "--tls", "--entry_bytes=256",
+                    "--placement=split", "--storage=copy", "--seconds=0.05", "--rounds=5")
+        for words, load in (("back to back", "--depth=1"),
+                            ("occasional", f"--rate={OCCASIONAL_RATE}")))
+    note = ("With TLS, three members have a Raft thread each, which waits in Poll "
+            "(LoopMode::kShared). Entries have 256 bytes. Occasional writes are "
+            f"{OCCASIONAL_RATE:,} a second, and their time includes waking the leader.")
+    return [busy._replace(note=f"{note} {busy.note}"), occasional]
 
 
 def raft(clients: int, programs: Path) -> list[Row]:
@@ -233,11 +247,18 @@ def gap(programs: Path) -> list[Row]:
 
 def _replicate(programs: Path, metric: str, *flags: str,
                variables: Sequence[str] = ()) -> tuple[dict[str, list[float]], str]:
-    """Returns a metric in each turn for each transport, and what has limited Hawser."""
+    """Returns a metric in each turn for each transport, and what has limited Hawser.
+
+    The value of a turn that was left out is 0.
+    """
     results = _json_of("env", *variables, programs / "replicate", "--progress=false", *flags)
+    if results["error"]:
+        raise Failed(results["error"])
     series: dict[str, list[float]] = {}
-    for each in results["measurements"]:
-        series.setdefault(each["workload"]["contestant"], []).append(each["metrics"][metric])
+    for each in sorted(results["measurements"] + results["left_out"],
+                       key=lambda each: (each["round"], each["turn"])):
+        series.setdefault(each["workload"]["contestant"], []).append(
+            0 if each["left_out_because"] else each["metrics"][metric])
     return series, next(each["limited_by"] for each in results["summary"] if each.get("limited_by"))
 
 
@@ -328,7 +349,7 @@ def cpu_time(depth: int, programs: Path) -> list[Row]:
 
 
 QUESTIONS = (Question("the commit time on the emulated card", commit_time),
-             Question("the commit time with the defaults", default_commit_time),
+             Question("the commit time of a Raft with its own thread", raft_thread_commit_times),
              Question("the pause of a fallback", fallback),
              Question("rates on slow links", rates),
              Question("compression on a slow link", compression),

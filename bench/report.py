@@ -15,7 +15,7 @@ import math
 import os
 import statistics
 import sys
-from collections import defaultdict
+from collections import Counter, defaultdict
 
 sys.dont_write_bytecode = True  # An installation must not get files that its list lacks.
 from plots import Plot, by_rate, short  # noqa: E402
@@ -60,8 +60,9 @@ def latency_table(cases, reference):
     rows = []
     for case in cases:
         median, low, high = case["median"], case["min"], case["max"]
+        left_out = f" ({case['left_out']} left out)" if case.get("left_out") else ""
         rows.append([
-            contestant(case["workload"]), short(median["p50_us"]),
+            contestant(case["workload"]) + left_out, short(median["p50_us"]),
             f"{short(low['p50_us'])}–{short(high['p50_us'])}", short(median["p90_us"]),
             short(median["p99_us"]), short(median["p999_us"]), short(high["max_us"]),
             f"{median['entries_per_second']:.0f}", f"{high['drops']:.0f}",
@@ -107,7 +108,11 @@ def warnings(results: dict) -> list[str]:
     # The kernel's count of busy time is too inexact for short rounds on mostly idle cores.
     foreign = max((case["median"]["foreign_cores"] for case in cases
                    if not ("overview" in case["workload"] and case["workload"]["rate"])), default=0)
-    found = []
+    found = [f"The run has failed: {results['error']}"] if results.get("error") else []
+    left_out = Counter(f"{contestant(each['workload'])}, {name_of(each['workload'])}: "
+                       f"{each['left_out_because']}" for each in results.get("left_out", ()))
+    found += [f"Left out: {count} {'measurement' if count == 1 else 'measurements'} of {what}"
+              for what, count in left_out.items()]
     if not results["optimized"]:
         found.append("Not an optimized build: the times are not valid results.")
     if foreign > NOISY_FOREIGN_CORES:
@@ -149,6 +154,7 @@ def header(results):
         f"{stored[workload['storage']]}. {length} per measurement, medians of "
         f"{results['rounds']} rounds. Bytes are counted by {results['counted_traffic']}.",
         "A ratio is not resolved if its range includes 1, or if there were too few rounds.",
+        *(f"Not run: {why}" for why in results.get("not_run", ())),
     ]
     return lines
 

@@ -68,11 +68,11 @@ def _transport(short: bool) -> Iterator[Run]:
     # A turn omits the entries that commit after its end, so it must last many times their latency.
     yield Run("defaults", ("first",), 300, tuple(
         "HAWSER_CARD=$(mktemp -d) LD_PRELOAD=$PROGRAMS/first/libhawser_card.so "
-        "$PROGRAMS/first/replicate --contestants=hawser_rdma_thread,hawser_thread --tls "
-        f"--depth=1,64 --placement=split --storage=copy {workload} --rounds={1 if short else 7} "
-        "--noprogress"
-        for workload in ("--entry_bytes=256,4096 --seconds=0.05 --turns=5",
-                         "--entry_bytes=262144 --seconds=1")))
+        "$PROGRAMS/first/replicate --contestants=hawser_rdma_shared,hawser_shared --tls "
+        f"--placement=split --storage=copy {workload} --rounds={1 if short else 7} --noprogress"
+        for workload in ("--entry_bytes=256,4096 --depth=1,64 --seconds=0.05 --turns=5",
+                         "--entry_bytes=262144 --depth=1,64 --seconds=1",
+                         "--entry_bytes=4096 --rate=2000 --seconds=0.05 --turns=5")))
     yield Run("codec", ("codec",), 300,
               (f"$PROGRAMS/codec --quick --turns={3 if short else 51}",))
 

@@ -9,6 +9,8 @@
 // Transport::Poll(). Long entries are sent with a Hold on memory that never changes, and short
 // ones are copied into a frame. hawser_rdma: The same as hawser, but over RDMA instead of gRPC.
 // hawser_thread and hawser_rdma_thread: A RaftThread runs the logic of leader and follower.
+// hawser_shared and hawser_rdma_shared: The member's thread runs that logic, and waits in Poll() in
+// LoopMode::kShared.
 
 #include <memory>
 

@@ -19,9 +19,9 @@ namespace hawser::bench {
 namespace {
 
 // A HawserFollower sends its responses from OnMessage(). Responses that wait for the disk are sent
-// after the turn in LoopMode::kPoll, and by a SyncThread otherwise.
+// after the turn if the member's thread polls, and by a SyncThread otherwise.
 //
-// Threads: callbacks run on the transport's thread, or inside Serve() in LoopMode::kPoll.
+// Threads: callbacks run on the transport's thread, or inside Serve() if that polls.
 class HawserFollower : public FollowerSide, private RaftHandler {
  public:
   HawserFollower(const Setup& setup, LoopMode mode, LinkKind link, FailFn fail)
@@ -58,6 +58,7 @@ class HawserFollower : public FollowerSide, private RaftHandler {
   void Serve() override {
     if (node_.polls()) {
       node_.PollUntil([this] {
+        if (raft_thread_.is_used()) raft_thread_.HandleInbox();
         SyncAndRespond();
         return stop_.HasBeenNotified();
       });
@@ -127,7 +128,7 @@ class HawserFollower : public FollowerSide, private RaftHandler {
 }  // namespace
 
 std::unique_ptr<FollowerSide> MakeHawserFollower(const Setup& setup, FailFn fail) {
-  return std::make_unique<HawserFollower>(setup, LoopMode::kThread, LinkKind::kGrpc,
+  return std::make_unique<HawserFollower>(setup, ThreadMode(setup), LinkKind::kGrpc,
                                           std::move(fail));
 }
 
@@ -136,7 +137,7 @@ std::unique_ptr<FollowerSide> MakeHawserPollFollower(const Setup& setup, FailFn 
 }
 
 std::unique_ptr<FollowerSide> MakeHawserRdmaFollower(const Setup& setup, FailFn fail) {
-  return std::make_unique<HawserFollower>(setup, LoopMode::kThread, LinkKind::kRdma,
+  return std::make_unique<HawserFollower>(setup, ThreadMode(setup), LinkKind::kRdma,
                                           std::move(fail));
 }
 

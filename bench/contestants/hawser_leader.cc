@@ -1,5 +1,8 @@
 // The leader of contestants hawser, hawser_poll and hawser_rdma.
 
+#include <sys/prctl.h>
+
+#include <algorithm>
 #include <array>
 #include <memory>
 #include <string>
@@ -19,12 +22,15 @@
 namespace hawser::bench {
 namespace {
 
+// Limits the wait for an entry that is never due, at the end of a phase.
+constexpr int64_t kWaitNsMax = 1'000'000'000;
+
 // Releases a Hold. Does nothing, because the payload lives as long as the process.
 void KeepPayload(void* /*argument*/) {}
 
 // A HawserLeader sends new appends from OnMessage(), when a response commits entries.
 //
-// Threads: callbacks run on the transport's thread, or in LoopMode::kPoll on the member's thread.
+// Threads: callbacks run on the transport's thread, or inside Poll() on the member's thread.
 class HawserLeader : public LeaderSide, private RaftHandler {
  public:
   HawserLeader(const Setup& setup, LoopMode mode, LinkKind link, FailFn fail)
@@ -67,6 +73,7 @@ class HawserLeader : public LeaderSide, private RaftHandler {
     WaitUntil(&HawserLeader::Connected);
     node_.StopLogging();
     absl::Status status = node_.WaitForLinks();
+    node_.TakeDeparture();
     if (!status.ok() || !workload_.registered_memory()) return status;
     // With a link, a failure of the registration is an error instead of a line in the log.
     auto registration = node_.transport().RegisterMemory(data_.memory());
@@ -79,6 +86,8 @@ class HawserLeader : public LeaderSide, private RaftHandler {
     MutexLock lock(&mu_);
     return drops_;
   }
+
+  std::string TakeDeparture() override { return node_.TakeDeparture(); }
 
   void TakeWaits(Measurement* measurement) override {
     const TransportStatus status = node_.transport().Describe();
@@ -96,20 +105,28 @@ class HawserLeader : public LeaderSide, private RaftHandler {
   }
 
   void WaitUntilIdle() override {
-    if (!workload_.overview().loop_appends()) return WaitUntil(&HawserLeader::Idle);
+    if (!AppendsOnMemberThread(workload_)) return WaitUntil(&HawserLeader::Idle);
+    prctl(PR_SET_TIMERSLACK, 1);  // As for the thread that appends for other contestants.
     for (;;) {
+      HandleInbox();
       const int64_t due_ns = AppendDue();
       {
         MutexLock lock(&mu_);
         if (Idle()) return;
       }
-      node_.transport().Poll(absl::Now() + absl::Nanoseconds(due_ns - NowNs()));
+      node_.transport().Poll(absl::Now() +
+                             absl::Nanoseconds(std::min(due_ns - NowNs(), kWaitNsMax)));
     }
+  }
+
+  void HandleInbox() {
+    if (raft_thread_.is_used()) raft_thread_.HandleInbox();
   }
 
   void WaitUntil(bool (HawserLeader::*done)() const) {
     if (node_.polls()) {
       node_.PollUntil([this, done] {
+        HandleInbox();
         MutexLock lock(&mu_);
         return (this->*done)();
       });
@@ -214,7 +231,7 @@ class HawserLeader : public LeaderSide, private RaftHandler {
 }  // namespace
 
 std::unique_ptr<LeaderSide> MakeHawserLeader(const Setup& setup, FailFn fail) {
-  return std::make_unique<HawserLeader>(setup, LoopMode::kThread, LinkKind::kGrpc, std::move(fail));
+  return std::make_unique<HawserLeader>(setup, ThreadMode(setup), LinkKind::kGrpc, std::move(fail));
 }
 
 std::unique_ptr<LeaderSide> MakeHawserPollLeader(const Setup& setup, FailFn fail) {
@@ -222,7 +239,7 @@ std::unique_ptr<LeaderSide> MakeHawserPollLeader(const Setup& setup, FailFn fail
 }
 
 std::unique_ptr<LeaderSide> MakeHawserRdmaLeader(const Setup& setup, FailFn fail) {
-  return std::make_unique<HawserLeader>(setup, LoopMode::kThread, LinkKind::kRdma, std::move(fail));
+  return std::make_unique<HawserLeader>(setup, ThreadMode(setup), LinkKind::kRdma, std::move(fail));
 }
 
 }  // namespace hawser::bench

@@ -103,6 +103,19 @@ absl::Status HawserNode::WaitForLinks() {
   }
 }
 
+std::string HawserNode::TakeDeparture() {
+  if (link_ != LinkKind::kRdma) return "";
+  const std::vector<PeerStatus> before = std::exchange(peers_before_, transport_->Describe().peers);
+  for (size_t i = 0; i < std::min(before.size(), peers_before_.size()); ++i) {
+    const PeerStatus& now = peers_before_[i];
+    // A stream that has left RDMA and is back has made an upgrade.
+    if (now.link == link_ && now.upgrades == before[i].upgrades) continue;
+    const std::string& cause = now.fallbacks > 0 ? now.last_fallback.cause : now.rdma_text;
+    return absl::StrCat("a stream fell back to gRPC", cause.empty() ? "" : ": ", cause);
+  }
+  return "";
+}
+
 void HawserNode::StopLogging() {
   SetLogSink([](const LogLine&) {});
 }

@@ -18,12 +18,17 @@
 
 namespace hawser::bench {
 
+// Returns the loop mode of a contestant whose transport has a thread.
+inline LoopMode ThreadMode(const Setup& setup) {
+  return SharesLoop(setup.workload()) ? LoopMode::kShared : LoopMode::kThread;
+}
+
 // A HawserNode owns a Transport and runs it in the loop mode of the contestant.
 //
 // There is one per member process. The handler must outlive it.
 //
-// Threads: the member's thread, except for Wake(). In LoopMode::kPoll this thread also polls the
-// transport.
+// Threads: the member's thread, except for Wake(). Except in LoopMode::kThread, this thread also
+// polls the transport.
 class HawserNode {
  public:
   // `link` is the only kind of link that the node uses.
@@ -40,6 +45,10 @@ class HawserNode {
   // Waits until all peers are connected over the kind of link. A stream over RDMA begins on gRPC.
   absl::Status WaitForLinks();
 
+  // Returns why a stream has not used RDMA all the time since the last call, or "" if all have, or
+  // if the node's kind of link is gRPC.
+  std::string TakeDeparture();
+
   // Polls until `done` returns true. `done` is called after each turn and each Wake().
   // REQUIRES: polls().
   void PollUntil(const std::function<bool()>& done);
@@ -50,7 +59,7 @@ class HawserNode {
   // peers is expected.
   void StopLogging();
 
-  bool polls() const { return mode_ == LoopMode::kPoll; }
+  bool polls() const { return mode_ != LoopMode::kThread; }
   Transport& transport() { return *transport_; }
 
  private:
@@ -59,6 +68,7 @@ class HawserNode {
   const Setup setup_;
   const LoopMode mode_;
   const LinkKind link_;
+  std::vector<PeerStatus> peers_before_;  // At the last call of TakeDeparture().
   std::unique_ptr<Transport> transport_;
   std::unique_ptr<admin::AdminServer> admin_;  // Null if the setup has no admin address.
 };

@@ -7,8 +7,9 @@
 namespace hawser::bench {
 
 RaftThread::RaftThread(const Workload& workload, Handler handler)
-    : is_used_(absl::EndsWith(workload.contestant(), "_thread")), handler_(std::move(handler)) {
-  if (is_used_) thread_ = std::thread([this] { Run(); });
+    : is_used_(absl::EndsWith(workload.contestant(), "_thread") || SharesLoop(workload)),
+      handler_(std::move(handler)) {
+  if (is_used_ && !SharesLoop(workload)) thread_ = std::thread([this] { Run(); });
 }
 
 void RaftThread::Deliver(NodeId from, GroupId group, OwnedMessage message) {
@@ -28,15 +29,23 @@ void RaftThread::Stop() {
   if (thread_.joinable()) thread_.join();
 }
 
+void RaftThread::HandleInbox() {
+  {
+    MutexLock lock(&mu_);
+    batch_.swap(inbox_);
+  }
+  for (const Received& each : batch_) handler_(each.from, each.group, each.message.view());
+  batch_.clear();
+}
+
 void RaftThread::Run() {
-  for (std::vector<Received> batch;; batch.clear()) {
+  for (;;) {
     {
       MutexLock lock(&mu_);
       while (!stopping_ && inbox_.empty()) changed_.Wait(&mu_);
       if (stopping_) return;
-      batch.swap(inbox_);
     }
-    for (const Received& each : batch) handler_(each.from, each.group, each.message.view());
+    HandleInbox();
   }
 }
 

@@ -15,12 +15,13 @@
 
 namespace hawser::bench {
 
-// A RaftThread passes received messages to a function, in their order. Only the contestants
-// hawser_thread and hawser_rdma_thread use it, and only for them does it own a thread.
+// A RaftThread passes received messages to a function, in their order. For the contestants whose
+// names end in _thread, it owns a thread that does this. For those whose names end in _shared, the
+// member's thread calls HandleInbox(). The others do not use it.
 //
 // There is one per member process.
 //
-// Threads: the transport's thread calls Deliver(), and the member's thread the other methods.
+// Threads: callbacks call Deliver(), and the member's thread the other methods.
 class RaftThread {
  public:
   using Handler = std::function<void(NodeId from, GroupId group, const MessageView& message)>;
@@ -32,6 +33,8 @@ class RaftThread {
   bool is_used() const { return is_used_; }
   // REQUIRES: is_used().
   void Deliver(NodeId from, GroupId group, OwnedMessage message);
+  // Handles the messages that wait.
+  void HandleInbox();
   // Ends the thread. Messages that wait are not handled.
   void Stop();
 
@@ -49,6 +52,7 @@ class RaftThread {
   Mutex mu_;
   CondVar changed_;
   std::vector<Received> inbox_ ABSL_GUARDED_BY(mu_);
+  std::vector<Received> batch_;  // The messages that are being handled.
   bool stopping_ ABSL_GUARDED_BY(mu_) = false;
   std::thread thread_;
 };

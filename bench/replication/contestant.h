@@ -35,7 +35,7 @@ using FailFn = std::function<void(const std::string& why)>;
 //
 // Threads: Connect(), RunPhase() and the destructor are called by the member's thread. In an open
 // loop, AppendDue() is called by a thread of its own during RunPhase(), or by WaitUntilIdle() if
-// the workload has loop_appends. mu_ guards the state of the replication.
+// AppendsOnMemberThread() says so. mu_ guards the state of the replication.
 class LeaderSide {
  public:
   explicit LeaderSide(FailFn fail) : fail_(std::move(fail)) {}
@@ -57,6 +57,9 @@ class LeaderSide {
   virtual uint64_t drops() const { return 0; }
   // Sets Measurement::waited_seconds for the time since the last call, if the contestant knows it.
   virtual void TakeWaits(Measurement* /*measurement*/) {}
+  // Returns why messages have not used the contestant's link since the last call, or "" if they
+  // have.
+  virtual std::string TakeDeparture() { return ""; }
 
  protected:
   // Sends the messages that leader_->NextMessage() returns. May release mu_ while it sends.

@@ -90,12 +90,13 @@ Measurement RunPhase(const PhaseGoal& goal, const Workload& workload, LeaderSide
   const uint64_t drops_before = side->drops();
   {
     absl::optional<Pacer> pacer;
-    if (workload.rate() > 0 && !workload.overview().loop_appends()) pacer.emplace(side);
+    if (workload.rate() > 0 && !AppendsOnMemberThread(workload)) pacer.emplace(side);
     side->RunPhase(goal, leader);
   }
   Measurement measurement = leader->Result();
   measurement.mutable_metrics()->set_drops(static_cast<double>(side->drops() - drops_before));
   side->TakeWaits(&measurement);
+  measurement.set_left_out_because(side->TakeDeparture());
   return measurement;
 }
 

@@ -209,7 +209,8 @@ void Record(const ReplicateOptions& options, const Cluster& cluster, Measurement
     std::fflush(stdout);
   }
   AddRates(&measurement);
-  *run->add_measurements() = measurement;
+  const bool counts = measurement.left_out_because().empty();
+  *(counts ? run->add_measurements() : run->add_left_out()) = measurement;
   if (!absl::GetFlag(FLAGS_progress) || measurement.workload().has_overview()) return;
   const size_t total = options.workloads.size() * static_cast<size_t>(options.rounds) *
                        static_cast<size_t>(options.turns);
@@ -230,6 +231,7 @@ absl::Status MeasureTogether(const ReplicateOptions& options,
       absl::StatusOr<Measurement> result = clusters[i]->RunPhase(options.goal, options.timeout_ms);
       if (!result.ok()) return WithCase(result.status(), workloads[i], round);
       result->set_round(round);
+      result->set_turn(turn + 1);
       Record(options, *clusters[i], *std::move(result), run);
     }
   }
@@ -251,7 +253,9 @@ absl::Status MeasureRound(const ReplicateOptions& options, int round, SaturatedR
     const std::pair<std::string, std::string> swept = {workload.contestant(), EntryBytes(workload)};
     const auto found = saturated->find(swept);
     if (found != saturated->end() && workload.rate() > found->second) continue;
+    const int counted = run->measurements_size();
     if (absl::Status s = MeasureTogether(options, {workload}, round, run); !s.ok()) return s;
+    if (run->measurements_size() == counted) continue;
     const double reached = run->measurements().rbegin()->metrics().entries_per_second();
     if (options.is_sweep && reached < kSaturatedPart * workload.rate()) {
       saturated->emplace(swept, workload.rate());
@@ -260,19 +264,27 @@ absl::Status MeasureRound(const ReplicateOptions& options, int round, SaturatedR
   return absl::OkStatus();
 }
 
-// Runs all rounds, each with the workloads of all parts, and adds the results to `run`.
+// Removes the measurements of `round`, which is the last one.
+void DropRound(int round, Results* run) {
+  for (auto* const list : {run->mutable_measurements(), run->mutable_left_out()}) {
+    while (!list->empty() && list->rbegin()->round() == round) list->RemoveLast();
+  }
+  run->set_rounds(round - 1);
+}
+
+// Runs all rounds, each with the workloads of all parts, and adds the complete ones to `run`.
 absl::Status MeasureAll(const std::vector<ReplicateOptions>& parts, Results* run) {
   SaturatedRates saturated;
   for (int round = 1; round <= run->rounds(); ++round) {
     for (const ReplicateOptions& part : parts) {
-      if (absl::Status s = MeasureRound(part, round, &saturated, run); !s.ok()) return s;
+      if (absl::Status s = MeasureRound(part, round, &saturated, run); !s.ok()) {
+        DropRound(round, run);
+        return s;
+      }
     }
     if (absl::GetFlag(FLAGS_progress) && absl::GetFlag(FLAGS_overview)) {
       std::fprintf(stderr, "round %d of %d is done\n", round, run->rounds());
     }
-  }
-  for (Summary& summary : Summarize({run->measurements().begin(), run->measurements().end()})) {
-    *run->add_summary() = std::move(summary);
   }
   return absl::OkStatus();
 }
@@ -392,10 +404,15 @@ int Replicate(const std::vector<std::string>& command) {
   run.set_rounds(options.rounds);
   run.set_reference(kReferenceContestant);
   run.set_counted_traffic(Isolate(flags.hosts));
-  if (absl::Status done = MeasureAll(*parts, &run); !done.ok()) return PrintError(done.message());
-  std::fputs((overview ? FormatOverview(run) : FormatTables(run)).c_str(), stdout);
-  if (absl::Status s = json.Write(run); !s.ok()) return PrintError(s.message());
-  return 0;
+  *run.mutable_not_run() = {options.not_run.begin(), options.not_run.end()};
+  absl::Status status = MeasureAll(*parts, &run);
+  status.Update(AddSummaries(&run));
+  run.set_error(std::string(status.message()));
+  if (!run.summary().empty()) {
+    std::fputs((overview ? FormatOverview(run) : FormatTables(run)).c_str(), stdout);
+    if (absl::Status s = json.Write(run); !s.ok()) return PrintError(s.message());
+  }
+  return status.ok() ? 0 : PrintError(status.message());
 }
 
 }  // namespace

@@ -97,12 +97,17 @@ absl::Status CheckAbilities(const Contestant& contestant, const ReplicateFlags& 
 }
 
 // Returns the contestants with the given names, or all that can run if there are no names.
+// In that case, adds the reasons for the others to `not_run`.
 absl::StatusOr<std::vector<const Contestant*>> ParseContestants(const ReplicateFlags& flags,
-                                                                const Machine& machine) {
+                                                                const Machine& machine,
+                                                                std::vector<std::string>* not_run) {
   std::vector<const Contestant*> contestants;
   for (const Contestant& contestant : AllContestants()) {
-    if (flags.contestants.empty() && CheckAbilities(contestant, flags, machine).ok()) {
+    if (!flags.contestants.empty()) break;
+    if (const absl::Status able = CheckAbilities(contestant, flags, machine); able.ok()) {
       contestants.push_back(&contestant);
+    } else {
+      not_run->emplace_back(able.message().substr(0, able.message().find('\n')));
     }
   }
   for (const std::string& name : flags.contestants) {
@@ -227,7 +232,7 @@ absl::Status ParseWorkloads(const ReplicateFlags& flags, const Machine& machine,
   const absl::StatusOr<std::vector<Load>> loads = ParseLoads(flags, &options->is_sweep);
   if (!loads.ok()) return loads.status();
   const absl::StatusOr<std::vector<const Contestant*>> contestants =
-      ParseContestants(flags, machine);
+      ParseContestants(flags, machine, &options->not_run);
   if (!contestants.ok()) return contestants.status();
   const auto uses_rdma = [](const Contestant* each) { return each->needs_rdma; };
   if (flags.registered_memory &&

@@ -60,6 +60,8 @@ struct Machine {
 struct ReplicateOptions {
   // Sorted by entry size, then load, then contestant.
   std::vector<Workload> workloads;
+  // The value of Results::not_run.
+  std::vector<std::string> not_run;
   // With TLS, the caller adds the credentials.
   ClusterPlan cluster;
   Placement placement = Placement::kOne;

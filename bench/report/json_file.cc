@@ -21,7 +21,7 @@ std::string ResolveUserPath(const std::string& path) {
 absl::Status JsonFile::Open(const std::string& path) {
   path_ = ResolveUserPath(path);
   if (path_.empty()) return absl::OkStatus();
-  file_.open(path_);
+  file_.open(path_, std::ios::app);
   if (file_) return absl::OkStatus();
   return absl::UnavailableError(absl::StrCat("--json: cannot write ", path_));
 }
@@ -30,8 +30,9 @@ absl::Status JsonFile::Write(const google::protobuf::Message& results) {
   if (!file_.is_open()) return absl::OkStatus();
   const absl::StatusOr<std::string> json = JsonText(results, /*compact=*/true);
   if (!json.ok()) return json.status();
-  file_ << *json << std::flush;
-  if (!file_) return absl::UnavailableError(absl::StrCat("--json: cannot write ", path_));
+  std::ofstream emptied(path_);
+  emptied << *json << std::flush;
+  if (!emptied) return absl::UnavailableError(absl::StrCat("--json: cannot write ", path_));
   std::printf("All results: %s\n", path_.c_str());
   return absl::OkStatus();
 }

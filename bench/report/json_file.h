@@ -19,7 +19,7 @@ std::string ResolveUserPath(const std::string& path);
 // A JsonFile is the output file of a --json flag.
 //
 // There is one per run. It is opened before the first measurement, so that an invalid path is
-// reported at once.
+// reported at once. An earlier result stays in the file until Write().
 class JsonFile {
  public:
   // Opens the file. Does nothing if `path` is empty.

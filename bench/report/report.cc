@@ -1,6 +1,8 @@
 #include "bench/report/report.h"
 
 #include <algorithm>
+#include <map>
+#include <string>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -45,7 +47,9 @@ std::vector<std::string> Columns(bool has_system_calls) {
 std::vector<std::string> Row(const Summary& summary, bool has_system_calls) {
   const Metrics& median = summary.median();
   std::vector<std::string> row = {
-      absl::StrCat(ContestantName(summary.workload()), summary.workload().spin() ? " (spin)" : ""),
+      absl::StrCat(
+          ContestantName(summary.workload()), summary.workload().spin() ? " (spin)" : "",
+          summary.left_out() > 0 ? absl::StrCat(" (", summary.left_out(), " left out)") : ""),
       Short(median.p50_us()),
       absl::StrCat(Short(summary.min().p50_us()), "-", Short(summary.max().p50_us())),
       Short(median.p90_us()),
@@ -106,6 +110,23 @@ std::string Legend(const Results& run) {
   return legend;
 }
 
+// Returns the lines that say what the tables lack, and why.
+std::string Omissions(const Results& run) {
+  std::map<std::string, int> counts;
+  for (const Measurement& each : run.left_out()) {
+    ++counts[absl::StrCat(each.workload().contestant(), ", ", WorkloadName(each.workload()), ": ",
+                          each.left_out_because())];
+  }
+  std::string text;
+  for (const auto& [what, count] : counts) {
+    absl::StrAppend(&text, "Left out: ", count, count == 1 ? " measurement" : " measurements",
+                    " of ", what, "\n");
+  }
+  for (const std::string& why : run.not_run()) absl::StrAppend(&text, "Not run: ", why, "\n");
+  if (!run.error().empty()) absl::StrAppend(&text, "THE RUN HAS FAILED: ", run.error(), "\n");
+  return text;
+}
+
 }  // namespace
 
 std::string FormatHeader(const Results& run, const Workload& workload) {
@@ -139,11 +160,15 @@ std::string FormatHeader(const Results& run, const Workload& workload) {
 }
 
 std::string FormatProgress(const Measurement& measurement, const Results& run, size_t total) {
-  return absl::StrFormat(
-      "[%3d/%d] round %d/%d  %-16s %-16s p50 %s us, %.0f entries/s\n", run.measurements_size(),
-      total, measurement.round(), run.rounds(), WorkloadName(measurement.workload()),
-      ContestantName(measurement.workload()), Short(measurement.metrics().p50_us()),
-      measurement.metrics().entries_per_second());
+  const std::string result =
+      measurement.left_out_because().empty()
+          ? absl::StrFormat("p50 %s us, %.0f entries/s", Short(measurement.metrics().p50_us()),
+                            measurement.metrics().entries_per_second())
+          : absl::StrCat("left out: ", measurement.left_out_because());
+  return absl::StrFormat("[%3d/%d] round %d/%d  %-16s %-16s %s\n",
+                         run.measurements_size() + run.left_out_size(), total, measurement.round(),
+                         run.rounds(), WorkloadName(measurement.workload()),
+                         ContestantName(measurement.workload()), result);
 }
 
 std::string FormatTables(const Results& run) {
@@ -164,7 +189,7 @@ std::string FormatTables(const Results& run) {
 }
 
 std::string FormatWarnings(const Results& run) {
-  std::string text;
+  std::string text = Omissions(run);
   double foreign_cores = 0;
   for (const Summary& summary : run.summary()) {
     // The kernel's count of busy time is too inexact for short rounds on mostly idle cores.

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "base/shares_text.h"
 #include "bench/report/json_file.h"
 #include "bench/report/table.h"
@@ -118,6 +119,27 @@ std::vector<Summary> Summarize(const std::vector<Measurement>& measurements) {
   }
   AddRatios(measurements, &summaries);
   return summaries;
+}
+
+absl::Status AddSummaries(Results* run) {
+  for (Summary& summary : Summarize({run->measurements().begin(), run->measurements().end()})) {
+    *run->add_summary() = std::move(summary);
+  }
+  absl::Status status;
+  for (const Measurement& each : run->left_out()) {
+    const std::string key = KeyOf(each.workload());
+    const auto found =
+        std::find_if(run->mutable_summary()->begin(), run->mutable_summary()->end(),
+                     [&key](const Summary& summary) { return KeyOf(summary.workload()) == key; });
+    if (found != run->mutable_summary()->end()) {
+      found->set_left_out(found->left_out() + 1);
+    } else {
+      status.Update(absl::UnavailableError(absl::StrCat(
+          each.workload().contestant(),
+          ": all measurements of a workload were left out: ", each.left_out_because())));
+    }
+  }
+  return status;
 }
 
 }  // namespace hawser::bench

@@ -5,6 +5,7 @@
 
 #include <vector>
 
+#include "absl/status/status.h"
 #include "bench/replicate.pb.h"
 
 namespace hawser::bench {
@@ -20,6 +21,9 @@ void AddRates(Measurement* measurement);
 
 // Returns a summary of each workload in the order in which they were first measured.
 std::vector<Summary> Summarize(const std::vector<Measurement>& measurements);
+
+// Sets Results::summary. Returns an error if all measurements of a workload were left out.
+absl::Status AddSummaries(Results* run);
 
 }  // namespace hawser::bench
 

@@ -43,6 +43,14 @@ bool MergesRuns(const Workload& workload) {
   return workload.contestant() == "hawser_merged" || workload.contestant() == "tcp_merged";
 }
 
+bool SharesLoop(const Workload& workload) {
+  return workload.contestant() == "hawser_shared" || workload.contestant() == "hawser_rdma_shared";
+}
+
+bool AppendsOnMemberThread(const Workload& workload) {
+  return workload.rate() > 0 && (workload.overview().loop_appends() || SharesLoop(workload));
+}
+
 size_t EntrySizes::Random(uint64_t index) const {
   const uint64_t random = Mix(index);
   int octaves = 1;

@@ -36,6 +36,12 @@ int EffectiveAckEvery(const Workload& workload);
 // together as one.
 bool MergesRuns(const Workload& workload);
 
+// Returns true if the workload's contestant uses LoopMode::kShared.
+bool SharesLoop(const Workload& workload);
+
+// Returns true in an open loop whose entries the member's thread appends, and no separate thread.
+bool AppendsOnMemberThread(const Workload& workload);
+
 // Returns the name and the value of an element of Workload::options.
 std::pair<std::string, std::string> SplitOption(absl::string_view option);
 

@@ -39,7 +39,7 @@ class FirstBenchmarkTest(unittest.TestCase):
                                     ("JSON", "compression", 2), ("heartbeat", "heartbeats", 2),
                                     ("commits/s", "RDMA", 4), ("30 ms path", "long path", 1),
                                     ("commit in us, emulated", "commit time", 1),
-                                    ("defaults, TLS", "commit time", 1),
+                                    ("RDMA, TLS", "commit time", 2),
                                     ("RDMA is cut", "fallback", 1)):
             self.assertEqual(names.count(row), 0 if subject in left_out else count, report)
         self.assertEqual(names.count("CPU us"), 2, report)

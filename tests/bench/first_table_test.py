@@ -80,6 +80,29 @@ class FirstTableTest(unittest.TestCase):
         self.assertEqual((row.ours, row.theirs), (22, 202))
         self.assertIn("in 5 cuts of RDMA: 0, and 5 with keepalives only", row.note)
 
+    def commit_row(self, error: str) -> first_rows.Row:
+        """Returns the row of a run in which RDMA's second round was left out."""
+        def measured(name: str, number: int, us: float, why: str = "") -> dict[str, object]:
+            return {"workload": {"contestant": name}, "round": number, "turn": 1,
+                    "metrics": {"p50_us": us}, "left_out_because": why}
+
+        results = {"error": error, "summary": [{"limited_by": "nothing"}],
+                   "left_out": [measured("hawser_rdma", 2, 99, "cut")],
+                   "measurements": [*(measured("hawser_rdma", i, i) for i in (1, 3, 4, 5, 6)),
+                                    *(measured("hawser", i, 10 * i) for i in range(1, 7))]}
+        with unittest.mock.patch.multiple(first_rows, _card_for_polling=str,
+                                          _json_of=lambda *_: results):
+            return first_rows.commit_time(pathlib.Path("programs"))[0]
+
+    def test_round_with_a_fallback_is_left_out_for_both_links(self) -> None:
+        row = self.commit_row(error="")
+        self.assertEqual(first_table.verdict(row), ("10.0x better", "10.0-10.0"))
+        self.assertIn("1 of 6 measurements were left out", row.note)
+
+    def test_complete_rounds_of_a_failed_run_give_no_row(self) -> None:
+        with self.assertRaisesRegex(first_rows.Failed, "the leader exited"):
+            self.commit_row(error="the leader exited")
+
     def test_failed_program_leaves_its_rows_out(self):
         with self.assertRaises(first_rows.Failed):
             first_rows._run("false")

@@ -2,6 +2,7 @@
 
 import json
 import os
+import pathlib
 import subprocess
 import signal
 import sys
@@ -96,6 +97,59 @@ class ReplicateTest(unittest.TestCase):
         self.assertTrue(results["tls"])
         self.assertGreaterEqual(results["measurements"][0]["committed"], 200)
         self.assertEqual(results["summary"][0]["max"]["drops"], 0)
+
+    def test_raft_that_shares_the_loop_commits_in_closed_and_open_loops(self) -> None:
+        card = ("tools/packaging/bin/hawser-card", "run",
+                self.enterContext(tempfile.TemporaryDirectory()))
+        for load in ("--depth=16", "--rate=2000"):
+            _, results, _ = self.run_to_json(
+                "--contestants=hawser_rdma_shared,hawser_shared", "--tls", load, "--entries=200",
+                "--rounds=1", "--turns=2", "--options=rdma_silent_ms=0", launcher=card)
+            self.assertEqual([each["committed"] for each in results["measurements"]], [200] * 4)
+
+    def start_with_json(self, *arguments: str, launcher: tuple[str, ...] = ()
+                        ) -> tuple["subprocess.Popen[str]", pathlib.Path]:
+        """Starts a run whose file has an earlier result. Waits for its first line of progress."""
+        path = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "run.json")
+        path.write_text('"earlier"', encoding="utf-8")
+        run = self.enterContext(subprocess.Popen(
+            [*launcher, REPLICATE, "--allow_debug_build", f"--json={path}", "--followers=1",
+             *arguments], text=True, stdout=subprocess.PIPE, stderr=subprocess.PIPE))
+        self.addCleanup(run.kill)
+        next(line for line in run.stderr if "round 1/" in line)
+        return run, path
+
+    def test_measurements_with_a_fallback_are_left_out(self) -> None:
+        card = self.enterContext(tempfile.TemporaryDirectory())
+        # RDMA fails after the first turn of the first workload, and may spoil that of the second.
+        run, path = self.start_with_json(
+            "--contestants=hawser_rdma", "--rate=1000,2000", "--seconds=1", "--rounds=1",
+            "--turns=3", "--options=rdma_silent_ms=200",
+            launcher=("tools/packaging/bin/hawser-card", "run", card))
+        subprocess.run(["tools/packaging/bin/hawser-card", "cut", card], check=True)
+        table, errors = run.communicate(timeout=120)
+        self.assertEqual(run.returncode, 1)
+        self.assertIn("all measurements of a workload were left out: a stream fell back", errors)
+        results = json.loads(path.read_text(encoding="utf-8"))
+        self.assertEqual((len(results["measurements"]), len(results["left_out"])), (1, 5))
+        for text in (table, subprocess.check_output([REPORT, path], text=True)):
+            self.assertIn("| hawser_rdma (emulated) (2 left out) |", text)
+            self.assertRegex(text, "Left out: . measurements? of hawser_rdma.*fell back to gRPC")
+
+    def test_failed_run_keeps_its_complete_rounds_or_else_the_earlier_result(self) -> None:
+        for contestants in ("tcp", "tcp,hawser"):
+            run, path = self.start_with_json(f"--contestants={contestants}", "--depth=1",
+                                             "--seconds=2", "--rounds=9")
+            time.sleep(1)  # The middle of the second measurement.
+            wait_until(lambda: members_of(run.pid), "a member")
+            os.kill(min(members_of(run.pid)), signal.SIGKILL)
+            self.assertEqual(run.wait(timeout=60), 1)
+            results = json.loads(path.read_text(encoding="utf-8"))
+            if contestants == "tcp":
+                self.assertEqual((results["rounds"], len(results["measurements"])), (1, 1))
+                self.assertIn("round 2", results["error"])
+            else:
+                self.assertEqual(results, "earlier")
 
     def test_flagfile_can_have_windows_line_ends_and_trailing_spaces(self):
         flags = os.path.join(self.enterContext(tempfile.TemporaryDirectory()), "flags")
@@ -217,7 +271,7 @@ class ReplicateTest(unittest.TestCase):
     def test_appends_that_arrive_together_share_a_sync(self):
         for contestant in ("hawser", "hawser_poll", "tcp", "tcp_poll", "etcd", "libraft",
                            "grpc_batch", "grpc_sync", "grpc_sync_hint", "grpc_callback",
-                           "grpc_bytes", "hawser_c"):
+                           "grpc_bytes", "hawser_c", "hawser_shared"):
             with self.subTest(contestant):
                 self.assertLess(self.syncs_per_entry(contestant, depth=32, entries=320), 0.5)
                 # No response is sent without a sync.
@@ -271,7 +325,8 @@ class ReplicateTest(unittest.TestCase):
         self.check_measurements(results)
         self.assertEqual({case["workload"]["contestant"] for case in results["summary"]},
                          {"tcp", "tcp_poll", "tcp_merged",
-                          "hawser", "hawser_poll", "hawser_merged", "hawser_thread"})
+                          "hawser", "hawser_poll", "hawser_merged", "hawser_thread",
+                          "hawser_shared"})
         self.assertTrue(results["tls"])
         self.assertEqual(os.listdir(directory), [], "the certificates must be removed")
 

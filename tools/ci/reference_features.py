@@ -12,6 +12,11 @@ _WORKLOADS = ("64 B, 1 in flight", "64 B, 256 in flight", "TLS, 64 B, 1 in fligh
 _IN_FIRST_TABLE = _WORKLOADS[:2]
 _DEFAULT_WORKLOADS = tuple(f"{size}, {depth} in flight" for size in ("256 B", "4 KiB", "256 KiB")
                            for depth in (1, 64))
+# How the Raft's thread waits, and the workloads, by the end of the contestants' names.
+_RAFT_THREADS = {
+    "thread": ("on a condition variable, in `LoopMode::kThread`", _DEFAULT_WORKLOADS),
+    "shared": ("in `Poll`, in `LoopMode::kShared`", (*_DEFAULT_WORKLOADS, "4 KiB, occasional")),
+}
 _CODECS = {
     ("hawser", "1"): "Hawser",
     ("hawser", "1000"): "Hawser, if 1,000 groups share the stream",
@@ -66,16 +71,18 @@ def commits(read: Read) -> str:
 
 def defaults(read: Read) -> str:
     def cells(workload: str, rows: dict[str, Row]) -> list[str]:
-        rdma, grpc = rows["hawser_rdma_thread"], rows["hawser_thread"]
+        rdma, grpc = rows[f"hawser_rdma_{kind}"], rows[f"hawser_{kind}"]
         return [workload, *(f"{rounded(rdma[title])} / {rounded(grpc[title])}"
                             for title in ("entries/s", "p50 us", "p99", "CPU s/M")),
                 " / ".join(" to ".join(map(rounded, row["min-max"].split("-")))
                            for row in (rdma, grpc))]
 
     result = load(read, "defaults")
+    kind = "shared" if "hawser_shared" in replicated(result.tables[0]) else "thread"
+    waits, names = _RAFT_THREADS[kind]
     # The first table has the first workload.
-    _, *workloads = zip(_DEFAULT_WORKLOADS, result.tables, strict=True)
-    return table(
+    _, *workloads = zip(names, result.tables, strict=True)
+    return f"The Raft's thread waits {waits}.\n\n" + table(
         ("RDMA / gRPC", "entries/s", "p50 µs", "p99 µs", "CPU µs per entry", "range of p50"),
         (cells(workload, replicated(rows)) for workload, rows in workloads)) + footer(result)
 

@@ -49,6 +49,15 @@ def _first(read: Read, end: str, baseline: str, unit: str = "") -> list[str]:
     raise ValueError(f"{FIRST} has no row {end}; run bench/rerun.py {FIRST}")
 
 
+def _raft_thread(read: Read) -> list[list[str]]:
+    """Returns the rows for the commits of a Raft with its own thread."""
+    rows = {"TLS, back to back": "commit on RDMA with TLS, three members, 256 bytes: back to back",
+            "TLS, occasional": "the same for occasional writes"}
+    if "defaults, TLS" in load(read, FIRST).text:  # A result without LoopMode::kShared.
+        rows = {"defaults, TLS": "commit on RDMA with the defaults: TLS, three members, 256 bytes"}
+    return [[words, *_first(read, end, "Hawser on gRPC", " µs")] for end, words in rows.items()]
+
+
 def _burst(read: Read) -> list[str]:
     """Returns the cells for the CPU time of entries of 4 KiB, with 256 in flight."""
     rows = replicated(load(read, "commits").tables[4])
@@ -72,8 +81,7 @@ def transport(read: Read) -> str:
     return table(("", "Hawser", "baseline"), (
         ["commit on RDMA at best: a core each for two polling nodes",
          *_first(read, "emulated RDMA, polled", "Hawser on gRPC", " µs")],
-        ["commit on RDMA with the defaults: TLS, three members, 256 bytes",
-         *_first(read, "defaults, TLS", "Hawser on gRPC", " µs")],
+        *_raft_thread(read),
         ["fallback: each Raft's median pause", *_fallback(read)],
         ["codec: bytes of overhead, without framing", f"{ours:g}", f"{etcd:g} (etcd's formats)"],
         ["codec: entries/s at 100 Mbit/s", *_first(read, "on 100 Mbit/s", "etcd's formats")],
