@@ -41,6 +41,16 @@ class Dice {
   std::mt19937 random_;
 };
 
+// Stays away for a time near one of those on which the owner of the loop depends.
+void StayAway(int percent, Dice* dice) {
+  if (dice->Below(100) >= percent) return;
+  constexpr std::array<int, 4> kLongestUs = {60, 400, 2500, 5000};
+  const absl::Duration time = absl::Microseconds(dice->Below(kLongestUs[dice->Below(4)]));
+  if (dice->Below(2) == 0) return absl::SleepFor(time);
+  for (const absl::Time end = absl::Now() + time; absl::Now() < end;) {
+  }
+}
+
 // A node, and the Raft threads that wait for the token. An append's context names the thread that
 // gets the token with it.
 class TokenNode : public TestedLinkRaft {
@@ -60,9 +70,10 @@ class TokenNode : public TestedLinkRaft {
   }
 
   // Returns false if the token does not come, or has come without ending Poll.
-  bool AwaitToken(int poller, const std::atomic<bool>& over) {
+  bool AwaitToken(int poller, const std::atomic<bool>& over, Dice* dice) {
     const absl::Time deadline = absl::Now() + kStalled;
     while (!tokens_[poller].exchange(false) && !over) {
+      StayAway(/*percent=*/5, dice);  // The token can come between the look and Poll.
       transport_->Poll(deadline);
       if (absl::Now() >= deadline) return false;
     }
@@ -162,16 +173,6 @@ class TokenNode : public TestedLinkRaft {
   const std::unique_ptr<Transport> transport_;
 };
 
-// Stays away for a time near one of those on which the owner of the loop depends.
-void StayAway(int percent, Dice* dice) {
-  if (dice->Below(100) >= percent) return;
-  constexpr std::array<int, 4> kLongestUs = {60, 400, 2500, 5000};
-  const absl::Duration time = absl::Microseconds(dice->Below(kLongestUs[dice->Below(4)]));
-  if (dice->Below(2) == 0) return absl::SleepFor(time);
-  for (const absl::Time end = absl::Now() + time; absl::Now() < end;) {
-  }
-}
-
 // One run of the token, with the shape that a seed chooses.
 class TokenRun {
  public:
@@ -206,7 +207,7 @@ class TokenRun {
  private:
   void RunPoller(TokenNode* node, int poller, Dice* dice) {
     do {
-      if (!node->AwaitToken(poller, over_)) {
+      if (!node->AwaitToken(poller, over_, dice)) {
         ADD_FAILURE() << "the token has stopped after " << hops_ << " hops";
         return End();
       }
