@@ -326,7 +326,8 @@ class Transport {
 
   // Makes the current Poll return, or the next Poll return without waiting. Use it if other threads
   // have work for the polling thread. After Stop, each call causes a new event of WaitFd, which
-  // then stays readable. In LoopMode::kShared, this applies to each thread that calls Poll.
+  // then stays readable. In LoopMode::kShared, this applies to each thread that calls Poll. Takes
+  // no lock, so a signal handler can call it.
   void Wake();
 
   // Returns a file descriptor that is readable when Poll has work, which includes timers and

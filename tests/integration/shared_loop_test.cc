@@ -1,10 +1,13 @@
 // Tests who runs the event loop in LoopMode::kShared, and when Poll returns.
 
 #include <gtest/gtest.h>
+#include <pthread.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 #include <atomic>
+#include <cerrno>
+#include <csignal>
 #include <cstdint>
 #include <fstream>
 #include <functional>
@@ -215,6 +218,50 @@ TEST_F(SharedLoopTest, KeepalivesDoNotEndPoll) {
   }));
 }
 
+// A Raft that reports its leader in each round would otherwise wake itself without end.
+TEST_F(SharedLoopTest, CommandsDoNotEndPoll) {
+  TakeLoop();
+  EXPECT_TRUE(WaitUntil([&] {
+    a_->ReportLeader(0, /*leader=*/2, /*term=*/7);
+    EXPECT_TRUE(a_->SetMembers(0, {{1}, {2}}).ok());
+    return a_->Poll(absl::Now() + absl::Milliseconds(20)) == 0;
+  }));
+}
+
+TEST_F(SharedLoopTest, NewThreadGetsTheNewsThatAnEndedOneHasTaken) {
+  Settle();
+  for (int round = 0; round < 3; ++round) {
+    RunThreads(1, [&](int) { EXPECT_EQ(a_->Poll(absl::InfinitePast()), 1); });
+  }
+}
+
+TEST_F(SharedLoopTest, SignalHandlerOnThePollerCanCallWake) {
+  static Transport* transport = nullptr;
+  static std::atomic<int> handled;
+  transport = a_.get();
+  handled = 0;
+  const auto before = std::signal(SIGUSR1, [](int) {
+    const int error = errno;
+    ++handled;
+    transport->Wake();
+    errno = error;
+  });
+  TakeLoop();
+  std::atomic<bool> ends = false;
+  std::thread sender([&, poller = pthread_self()] {
+    for (; !ends; absl::SleepFor(absl::Microseconds(20))) pthread_kill(poller, SIGUSR1);
+  });
+  // Calls that do not wait let the signals interrupt all parts of Poll.
+  for (const absl::Time deadline = Patience(); handled < 2000 && absl::Now() < deadline;) {
+    a_->Poll(absl::InfinitePast());
+  }
+  ends = true;
+  sender.join();
+  EXPECT_GE(handled, 2000);
+  TakeLoop();
+  std::signal(SIGUSR1, before);
+}
+
 TEST_F(SharedLoopTest, TicksOfAnIdleRaftDoNotWakeTheOwnThread) {
   ExpectResponse();
   const int64_t own_thread = callback_thread_;
@@ -248,15 +295,19 @@ TEST_F(SharedLoopTest, WakeEndsTheCurrentOrNextPollOfEachThread) {
 
 TEST_F(SharedLoopTest, StopEndsThePollOfOtherThreads) {
   std::atomic<bool> has_loop = false;
+  std::atomic<bool> has_ended = false;
   RunThreads(2, [&](int thread) {
     if (thread == 0) {
       EXPECT_TRUE(WaitUntil([&] { return has_loop.load(); }));
-      return a_->Stop(absl::Seconds(1));
+      return a_->Stop(absl::Milliseconds(100));
     }
     TakeLoop();
+    a_->CallAppend(2, 0, TestAppend(1).view(), {}, absl::InfiniteFuture(),
+                   [&](const CallResult&) { has_ended = true; });
     has_loop = true;
     while (a_->Poll(absl::InfiniteFuture()) != 0) {
     }
+    EXPECT_TRUE(has_ended) << "Poll has returned 0 before the last callback";
   });
   EXPECT_EQ(a_->Poll(absl::InfiniteFuture()), 1);  // This thread has missed the last callbacks.
   EXPECT_EQ(a_->Poll(absl::InfiniteFuture()), 0);

@@ -50,10 +50,7 @@ Core::Core(const NodeParts& parts, const Options& options, PeerDirectory* direct
   shared_.sessions = &sessions_;
   shared_.elections = &elections_;
   shared_.admit = [this](const Hello& hello) { return Admit(hello); };
-  shared_.on_process_ended = [this](NodeId node) {
-    turn_.NoteCallback();  // Its readers and writers end.
-    transfers_->OnCallerEnded(node);
-  };
+  shared_.on_process_ended = [this](NodeId node) { transfers_->OnCallerEnded(node); };
   if (options.link_policy == LinkPolicy::kGrpc) {
     shared_.rdma_obstacle = LinkReason::kGrpcOnly;
     shared_.rdma = nullptr;

@@ -194,6 +194,9 @@ class Loop final : public LoopThread, public LinkAcceptor {
   void WriteFirstMessages();
   // Makes the thread that has got the loop from the LoopOwner the loop thread.
   void EnterAsOwner();
+  // Runs the loop until there is news, it stops, or `deadline_ns` has passed, and then gives it up.
+  // Returns true if there is news.
+  bool RunAsPoller(int64_t deadline_ns);
   // Returns true if messages or commands wait for a turn.
   bool HasWaitingWork() const { return InboxWaits() || core_->HasUnwritten(); }
   // Reports to the SharingPolicy what the absence of the poller has cost. Returns true if it has

@@ -1,23 +1,31 @@
 #include "transport/node/loop_owner.h"
 
-#include <algorithm>
-#include <chrono>
-
 #include "absl/algorithm/container.h"
 #include "base/this_thread.h"
 
 namespace hawser {
+namespace {
+
+// Returns a number for the calling thread. Unlike with ThisThread, no later thread gets it again.
+uint64_t SerialOfThisThread() {
+  static std::atomic<uint64_t> last{0};
+  thread_local uint64_t serial = 0;
+  if (serial == 0) serial = ++last;
+  return serial;
+}
+
+}  // namespace
 
 bool LoopOwner::OnPoller() const { return poller_.load(std::memory_order_relaxed) == ThisThread(); }
 
-void LoopOwner::AddNews() {
-  has_had_news_ = true;
-  informed_.clear();
-}
-
 bool LoopOwner::TakeNews() {
-  if (!has_had_news_ || absl::c_linear_search(informed_, ThisThread())) return false;
-  informed_.push_back(ThisThread());
+  if (const uint64_t news = news_.load(); news != informed_news_) {
+    informed_news_ = news;
+    informed_.clear();
+  }
+  const uint64_t thread = SerialOfThisThread();
+  if (informed_news_ == 0 || absl::c_linear_search(informed_, thread)) return false;
+  informed_.push_back(thread);
   return true;
 }
 
@@ -26,34 +34,33 @@ void LoopOwner::SetTimer(int64_t due_ns) {
   timer_.Set(due_ns);
 }
 
-void LoopOwner::NotifyWaiting() {
-  if (IsAwaited()) changed_.NotifyAll();
+LoopOwner::Arrival LoopOwner::AwaitLoop(int64_t deadline_ns) {
+  for (bool has_waited = false;; has_waited = true) {
+    const uint32_t changes = changes_.count();
+    if (const std::optional<Arrival> arrival = Arrive(has_waited)) return *arrival;
+    const int64_t left_ns = deadline_ns - clock_->NowNs();
+    if (left_ns <= 0) return Arrival::kNothing;
+    changes_.Wait(changes, left_ns);
+  }
 }
 
-LoopOwner::Arrival LoopOwner::AwaitLoop(int64_t deadline_ns) {
-  constexpr int64_t kWaitNsMax = 3600'000 * kMs;  // A longer time could overflow.
+std::optional<LoopOwner::Arrival> LoopOwner::Arrive(bool has_waited) {
   MutexLock lock(&mu_);
-  // The turn comes before any news, because messages can wait for it.
-  while (state_ != State::kNobody) {
+  if (state_ != State::kNobody) {
     if (TakeNews()) return Arrival::kNews;
-    const int64_t left_ns = deadline_ns - clock_->NowNs();
-    if (ended_ || left_ns <= 0) return Arrival::kNothing;
-    ++waiting_;
-    changed_.WaitFor(&mu_, std::chrono::nanoseconds(std::min(left_ns, kWaitNsMax)));
-    --waiting_;
-    if (state_ == State::kNobody && TakeNews()) {
-      poller_.store(ThisThread(), std::memory_order_relaxed);
-      return Arrival::kNews;
-    }
+    return ended_ ? std::optional(Arrival::kNothing) : std::nullopt;
   }
+  poller_.store(ThisThread(), std::memory_order_relaxed);
+  // A thread that has just come runs a turn even if it has news, because its messages can wait.
+  if (has_waited && TakeNews()) return Arrival::kNews;
   Claim();
   return Arrival::kOwnsLoop;
 }
 
 void LoopOwner::Claim() {
+  // Announce changes news_ and then reads the state, so one of the two threads sees the other.
   state_ = State::kPoller;
-  poller_.store(ThisThread(), std::memory_order_relaxed);
-  owner_has_news_.store(TakeNews(), std::memory_order_relaxed);
+  owner_informed_news_ = TakeNews() ? std::nullopt : std::optional(informed_news_);
   // A busy poller leaves the timer running, which costs less than a system call in each round. For
   // a quiet one, that would add a wake-up to each round.
   if (is_quiet_ && timer_ns_ != kNever) SetTimer(kNever);
@@ -74,21 +81,21 @@ bool LoopOwner::Return(bool callback_ran, bool shares, int64_t now_ns) {
   bool has_news = false;
   {
     MutexLock lock(&mu_);
-    if (callback_ran) AddNews();
+    if (callback_ran) ++news_;
     has_news = TakeNews() || HasNews();
     Vacate(shares, now_ns);
   }
-  NotifyWaiting();
+  changes_.Notify();
   return has_news;
 }
 
 void LoopOwner::StepDown(int64_t now_ns) {
   {
     MutexLock lock(&mu_);
-    AddNews();
+    ++news_;
     Vacate(/*shares=*/true, now_ns);
   }
-  NotifyWaiting();
+  changes_.Notify();
 }
 
 void LoopOwner::StandBy() {
@@ -109,15 +116,9 @@ void LoopOwner::StandBy() {
 }
 
 bool LoopOwner::Announce() {
-  bool is_polled = false;
-  {
-    MutexLock lock(&mu_);
-    AddNews();
-    is_polled = state_ == State::kPoller;
-    if (is_polled) owner_has_news_.store(true);
-  }
-  NotifyWaiting();
-  return is_polled;
+  ++news_;
+  changes_.Notify();
+  return state_ == State::kPoller;
 }
 
 void LoopOwner::Stop() {
@@ -131,10 +132,10 @@ void LoopOwner::Stop() {
 void LoopOwner::End() {
   {
     MutexLock lock(&mu_);
+    ++news_;
     ended_ = true;
-    AddNews();
   }
-  NotifyWaiting();
+  changes_.Notify();
 }
 
 }  // namespace hawser

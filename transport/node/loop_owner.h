@@ -18,10 +18,12 @@
 
 #include <atomic>
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "base/clock.h"
 #include "base/mutex.h"
+#include "transport/node/event_count.h"
 #include "transport/node/kernel_timer.h"
 
 namespace hawser {
@@ -54,14 +56,14 @@ class LoopOwner {
   // until `deadline_ns`.
   Arrival AwaitLoop(int64_t deadline_ns);
   // Returns true if there is news for the poller that owns the loop.
-  bool HasNews() const { return owner_has_news_.load(); }
+  bool HasNews() const { return owner_informed_news_ != news_.load(); }
   // Gives the loop up, to the own thread unless `shares`. Returns true if the caller has news.
   bool Return(bool callback_ran, bool shares, int64_t now_ns);
 
   // --- The own thread ---
 
   // Returns true if a poller waits, which Announce or StepDown would wake.
-  bool IsAwaited() const { return waiting_.load(std::memory_order_relaxed) > 0; }
+  bool IsAwaited() const { return changes_.has_waiters(); }
   // Like Announce, but also gives the loop up.
   void StepDown(int64_t now_ns);
   // Waits until the own thread owns the loop.
@@ -74,6 +76,7 @@ class LoopOwner {
   // Returns when the loop was last given up. REQUIRES: the calling thread owns the loop.
   int64_t left_ns() const { return left_ns_; }
   // Reports news to all pollers. Returns true if one of them runs the loop, which must be woken.
+  // Takes no lock.
   bool Announce();
   // Gives the loop to the own thread for good, as soon as no poller has it.
   void Stop();
@@ -83,36 +86,39 @@ class LoopOwner {
  private:
   enum class State : uint8_t { kOwnThread, kPoller, kNobody };
 
-  void AddNews() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   // Returns true if the calling thread has not returned since the last news, and records that it
   // does so now.
   bool TakeNews() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
+  // Returns the result of AwaitLoop, or nothing if the caller must wait.
+  std::optional<Arrival> Arrive(bool has_waited);
   void Claim() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   void Vacate(bool shares, int64_t now_ns) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
   void SetTimer(int64_t due_ns) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
-  // Must follow each change for which AwaitLoop waits. It is called without the lock, which the
-  // woken thread needs first.
-  void NotifyWaiting() ABSL_LOCKS_EXCLUDED(mu_);
 
   const Clock* const clock_;
   KernelTimer timer_;  // Wakes the own thread in StandBy.
+  // Must be notified after each change for which AwaitLoop waits, and without mu_, which the woken
+  // thread needs first.
+  EventCount changes_;
+  std::atomic<uint64_t> news_{0};  // How often there was news.
+
   Mutex mu_;
-  CondVar changed_;
-  State state_ ABSL_GUARDED_BY(mu_) = State::kOwnThread;
   bool stopping_ ABSL_GUARDED_BY(mu_) = false;
   bool ended_ ABSL_GUARDED_BY(mu_) = false;
-  bool has_had_news_ ABSL_GUARDED_BY(mu_) = false;
-  // The threads that have returned since the last news. One flag for all would let a poller take
-  // the wake-up of another one.
-  std::vector<uintptr_t> informed_ ABSL_GUARDED_BY(mu_);
+  // The threads that have returned since news_ became informed_news_. One flag for all would let a
+  // poller take the wake-up of another one.
+  std::vector<uint64_t> informed_ ABSL_GUARDED_BY(mu_);
+  uint64_t informed_news_ ABSL_GUARDED_BY(mu_) = 0;
   int64_t timer_ns_ ABSL_GUARDED_BY(mu_) = kNever;
   // True if more than kAwayNs have passed between the last two returns.
   bool is_quiet_ ABSL_GUARDED_BY(mu_) = false;
+
   // The following members change only with mu_.
-  int64_t left_ns_ = 0;
-  std::atomic<int> waiting_{0};  // The threads that wait in AwaitLoop.
+  std::atomic<State> state_{State::kOwnThread};
   std::atomic<uintptr_t> poller_{0};
-  std::atomic<bool> owner_has_news_{false};
+  int64_t left_ns_ = 0;
+  std::optional<uint64_t>
+      owner_informed_news_;  // What the owner has seen, unless it has missed news.
 };
 
 }  // namespace hawser

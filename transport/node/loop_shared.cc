@@ -16,7 +16,8 @@ constexpr int64_t kHeavyTurnNs = 100'000;
 }  // namespace
 
 void Loop::WakePollers() {
-  if (InTurn()) return core_->turn()->NoteCallback();
+  // After a callback, the turn ends without a sleep, and has news anyway.
+  if (InTurn() && OwesNews()) return;
   if (owner_.Announce()) links_->Wake();
 }
 
@@ -41,8 +42,16 @@ void Loop::EnterAsOwner() {
 }
 
 ABSL_ATTRIBUTE_HOT int Loop::Poll(int64_t deadline_ns) {
-  const LoopOwner::Arrival arrival = owner_.AwaitLoop(deadline_ns);
-  if (arrival != LoopOwner::Arrival::kOwnsLoop) return arrival == LoopOwner::Arrival::kNews;
+  // A poller that leaves the loop because it stops goes on to wait for the last callbacks.
+  do {
+    const LoopOwner::Arrival arrival = owner_.AwaitLoop(deadline_ns);
+    if (arrival != LoopOwner::Arrival::kOwnsLoop) return arrival == LoopOwner::Arrival::kNews;
+    if (RunAsPoller(deadline_ns)) return 1;
+  } while (stop_deadline_ns_.load() >= 0);
+  return 0;
+}
+
+ABSL_ATTRIBUTE_HOT bool Loop::RunAsPoller(int64_t deadline_ns) {
   const LogScope log = core_->turn()->MakeLogScope();
   EnterAsOwner();
   const auto must_return = [this] {

@@ -43,7 +43,11 @@ void Node::Refuse(Hold hold, CallDone done, const char* text, SendResult refusal
     if (!hold.empty()) hold.release(hold.argument);
     EndCall(std::move(*shared_done), CallStatus::kNotSent, text, refusal);
   };
-  if (!loop_.Post(end)) end();
+  const bool posted = loop_.Post([this, end] {
+    core_.turn()->NoteCallback();
+    end();
+  });
+  if (!posted) end();
 }
 
 CallId Node::StartCall(NodeId node, Sending sending, const MessageView& message, Hold hold,

@@ -74,7 +74,6 @@ class Backlog {
     waiters_.push_back(std::move(waiter));
   }
 
-  bool has_commands() const { return !commands_.empty(); }
   bool has_messages() const { return taken_ != 0; }
   bool empty() const { return !has_messages() && commands_.empty() && waiters_.empty(); }
   // Returns true if the event loop is so far behind that messages of `lane` should be refused. Any

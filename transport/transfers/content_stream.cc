@@ -42,6 +42,7 @@ ContentSource::ContentSource(std::unique_ptr<ContentReader> reader,
 }
 
 ContentSource::~ContentSource() {
+  relay_->NoteCallback();
   if (reading_) reader_->OnTransferEnded();
   limits_->RemoveSource();
   for (Segment* segment : segments_) Segment::Unref(segment);
@@ -71,6 +72,7 @@ void ContentSource::ReadUpTo(uint64_t offset) {
   while (!reading_ && !ended_ && status_.ok() && read_ < offset) {
     reading_ = true;
     const ContentShare::Scope share(limits_->share(), user_.token());
+    relay_->NoteCallback();
     reader_->Read(MakeDone());
   }
   inside_ = false;
@@ -146,6 +148,7 @@ bool ContentSource::Accept(uint64_t offset) {
          segments_.front()->begin + segments_.front()->bytes.size() <= accepted_) {
     Segment* const accepted = segments_.front();
     segments_.pop_front();
+    relay_->NoteCallback();
     // The function of the Hold can provide the next segment.
     Segment::Unref(accepted);
   }
@@ -205,6 +208,7 @@ void ContentSink::Continue() {
   while (!busy_ && !steps_.empty()) {
     Step& step = steps_.front();
     busy_ = true;
+    relay_->NoteCallback();
     const ContentShare::Scope share(limits_->share(), user_.token());
     if (!status_.ok() || step.kind == Kind::kFlush) {
       OnDone(status_);

@@ -35,7 +35,10 @@ namespace hawser {
 // called on any thread, Detach only on the loop thread.
 class LoopRelay : public std::enable_shared_from_this<LoopRelay> {
  public:
-  explicit LoopRelay(LoopThread* loop) : loop_(loop) {}
+  LoopRelay(LoopThread* loop, Turn* turn) : turn_(turn), loop_(loop) {}
+
+  // Must be called when a reader or writer is called or released. Loop thread only.
+  void NoteCallback() const { turn_->NoteCallback(); }
 
   // Drops all work from now on.
   void Detach() {
@@ -56,10 +59,12 @@ class LoopRelay : public std::enable_shared_from_this<LoopRelay> {
         return;
       }
     }
+    NoteCallback();
     std::move(work)();
   }
 
  private:
+  Turn* const turn_;
   Mutex mu_;
   LoopThread* loop_ ABSL_GUARDED_BY(mu_);  // Null after Detach.
 };
@@ -288,7 +293,10 @@ class ContentSink : public std::enable_shared_from_this<ContentSink> {
         mac_(std::move(mac)) {
     limits_->AddSink();
   }
-  ~ContentSink() { limits_->RemoveSink(); }
+  ~ContentSink() {
+    relay_->NoteCallback();
+    limits_->RemoveSink();
+  }
   ContentSink(const ContentSink&) = delete;
   ContentSink& operator=(const ContentSink&) = delete;
 

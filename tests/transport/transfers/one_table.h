@@ -173,7 +173,7 @@ class OneTableTest : public ::testing::Test, private LoopThread, private Clock {
     return content;
   }
   std::shared_ptr<LoopRelay> Relay() {
-    return std::make_shared<LoopRelay>(static_cast<LoopThread*>(this));
+    return std::make_shared<LoopRelay>(static_cast<LoopThread*>(this), &turn_);
   }
   const TransportStatus& Describe() {
     status_.peers.resize(1);
