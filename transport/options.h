@@ -27,9 +27,7 @@ struct TlsIdentity {
 enum class LoopMode : uint8_t {
   kThread,  // A thread of the transport.
   kPoll,    // The threads of the application that call Transport::Poll.
-  // A thread of the application while it waits in Transport::Poll, and otherwise one of the
-  // transport.
-  kShared,
+  kShared,  // A thread that waits in Transport::Poll, and otherwise a thread of the transport.
 };
 
 // Which kinds of links can carry messages.

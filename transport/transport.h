@@ -312,7 +312,8 @@ class Transport {
   // called, since this thread's last call. So nothing is missed between a look at the application's
   // queue and Poll. It can also return 1 without such a cause. It returns 0 at `deadline`, and does
   // not wait before Start, after Stop or inside a callback. Any number of threads can call it, and
-  // none has to: the transport's thread takes over after 2 ms, or at once if that is faster.
+  // none has to: the transport's thread takes over 2 ms after Poll has returned. If work often
+  // waits for the next call, that thread keeps the event loop, and Poll only waits.
   int Poll(absl::Time deadline);
 
   // Like Poll without waiting, for applications that watch WaitFd. Returns true if work may be

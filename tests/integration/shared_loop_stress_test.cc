@@ -1,5 +1,6 @@
 // Passes one token between the threads of two nodes in LoopMode::kShared. Nothing else happens
 // meanwhile, so a lost wake-up stops the token. Each hop is random, and so is the absence after it.
+// On the card, each second run cuts the wire, so that the nodes fall back to gRPC.
 //
 // HAWSER_STRESS_SEEDS=FIRST,COUNT chooses other seeds.
 
@@ -21,6 +22,7 @@
 #include "absl/time/clock.h"
 #include "tests/integration/threads_fixture.h"
 #include "tests/support/wait_until.h"
+#include "tools/card/card.h"
 
 namespace hawser {
 namespace {
@@ -30,6 +32,12 @@ constexpr int kPollersMax = 2;
 constexpr absl::Duration kStalled = absl::Seconds(30);
 
 thread_local bool inside_send = false;
+
+Options OptionsWithFallback(NodeId id) {
+  Options options = OptionsOf(id, LoopMode::kShared);
+  if (OnCard()) options.link_policy = LinkPolicy::kAuto;
+  return options;
+}
 
 // The random numbers of one thread.
 class Dice {
@@ -53,12 +61,12 @@ void StayAway(int percent, Dice* dice) {
 
 // A node, and the Raft threads that wait for the token. An append's context names the thread that
 // gets the token with it.
-class TokenNode : public TestedLinkRaft {
+class TokenNode : public RecordingRaft {
  public:
   TokenNode(NodeId id, int pollers)
       : other_(3 - id),
         pollers_(pollers),
-        transport_(*Transport::Create(OptionsOf(id, LoopMode::kShared), this)) {}
+        transport_(*Transport::Create(OptionsWithFallback(id), this)) {}
 
   Transport* transport() { return transport_.get(); }
   int pollers() const { return pollers_; }
@@ -185,9 +193,11 @@ class TokenRun {
   void Run() {
     ASSERT_TRUE(one_.transport()->AddPeer(2, {two_.transport()->listen_address()}).ok());
     ASSERT_TRUE(two_.transport()->AddPeer(1, {}).ok());
+    ASSERT_TRUE(one_.transport()->PinLink(2, TestedLink()).ok());
+    ASSERT_TRUE(two_.transport()->PinLink(1, TestedLink()).ok());
     for (TokenNode* const node : {&one_, &two_}) ASSERT_TRUE(node->transport()->Start().ok());
     for (TokenNode* const node : {&one_, &two_}) {
-      ASSERT_TRUE(node->WaitFor([](const Recorded& seen) { return !seen.up.empty(); }));
+      ASSERT_TRUE(WaitUntil([node] { return SendsOnTestedLink(node->transport()); }));
     }
     one_.Give(0);
     RunThreads(one_.pollers() + two_.pollers(), [this](int thread) {
@@ -201,6 +211,7 @@ class TokenRun {
       }
     });
     two_.Stop();
+    if (OnCard()) card::SetCut(false);
     EXPECT_EQ(one_.sent(), two_.received());
   }
 
@@ -212,7 +223,9 @@ class TokenRun {
         return End();
       }
       if (over_) return;
-      if (++hops_ == kHops) return End();
+      const int hop = ++hops_;
+      if (hop == kHops) return End();
+      if (OnCard() && seed_ % 2 == 1 && hop == kHops / 2) card::SetCut(true);
       StayAway(away_percent_, dice);
       Hop(node, dice);
       StayAway(away_percent_, dice);

@@ -173,6 +173,34 @@ TEST_F(SharedLoopTest, RaftThatSyncsWithUnwrittenMessagesLeavesTheLoopToTheOwnTh
   TakeLoop();
 }
 
+TEST_F(SharedLoopTest, DelayCountsEvenIfTheRaftPeeksAndSendsAgainBeforeItWaits) {
+  TakeLoop();
+  int on_this_thread = 0;
+  for (int round = 0; round < 400; ++round) {
+    for (int peek = 0; peek < 20; ++peek) a_->Poll(absl::InfinitePast());
+    for (int i = 0; i < 2; ++i) a_->Send(2, 0, TestMessage(MessageType::kVote));
+    for (const absl::Time end = absl::Now() + absl::Microseconds(130); absl::Now() < end;) {
+    }
+    on_this_thread += Commit();
+  }
+  EXPECT_LT(on_this_thread, 200);
+}
+
+TEST_F(SharedLoopTest, ResponsesOfCallbacksDoNotKeepWaitingForSyncs) {
+  TakeLoop();
+  int on_this_thread = 0;
+  for (int round = 0; round < 100; ++round) {
+    const size_t before = raft_a_.MessageCount();
+    b_->Send(1, 0, TestMessage(MessageType::kHeartbeat));
+    absl::SleepFor(absl::Microseconds(700));
+    do {
+      a_->Poll(absl::Now() + absl::Microseconds(100));
+    } while (raft_a_.MessageCount() == before);
+    on_this_thread += callback_thread_ == ThreadId();
+  }
+  EXPECT_LT(on_this_thread, 30);
+}
+
 TEST_F(SharedLoopTest, PollerThatAlwaysHasNewsStillReceives) {
   TakeLoop();
   const size_t before = raft_a_.MessageCount();
@@ -200,6 +228,16 @@ TEST_F(SharedLoopTest, PollReturnsAfterEachKindOfCallback) {
   Settle();
   a_->Call(7, "missing", "", Patience(), count);
   EXPECT_TRUE(PollUntil([&] { return ended == 3; }));
+
+  // Snapshots end in the callbacks of a writer, and of the sender.
+  Settle();
+  b_->SendSnapshot(1, 0, TestMessage(MessageType::kSnap), ReadMemory("data", {}), Patience(),
+                   [](const CallResult&) {});
+  EXPECT_TRUE(PollUntil([&] { return snapshot_bytes_ == 4; }));
+  Settle();
+  a_->SendSnapshot(2, 0, TestMessage(MessageType::kSnap), ReadMemory("data", {}), Patience(),
+                   count);
+  EXPECT_TRUE(PollUntil([&] { return ended == 4; }));
 
   Settle();
   raft_b_.removed_node = 1;

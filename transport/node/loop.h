@@ -199,6 +199,9 @@ class Loop final : public LoopThread, public LinkAcceptor {
   bool RunAsPoller(int64_t deadline_ns);
   // Returns true if messages or commands wait for a turn.
   bool HasWaitingWork() const { return InboxWaits() || core_->HasUnwritten(); }
+  // Sets the time of the turn when the poller calls the transport, and returns it. Adds the pause
+  // before that call to delayed_ns_ if work has waited meanwhile.
+  int64_t EndPause();
   // Reports to the SharingPolicy what the absence of the poller has cost. Returns true if it has
   // run a turn to find that out.
   bool CatchUp();
@@ -226,6 +229,8 @@ class Loop final : public LoopThread, public LinkAcceptor {
   std::thread thread_;
   LoopOwner owner_{clock_};
   SharingPolicy sharing_;
+  bool turn_has_sent_ = false;    // True if the last turn has had messages of the loop thread.
+  int64_t delayed_ns_ = 0;        // How long work has waited in the poller's current absence.
   size_t busy_peers_ = 0;         // Core::busy_peers when the poller has entered between turns.
   std::atomic<int> visitors_{0};  // Away from the members above, because each Send changes it.
 };

@@ -67,7 +67,7 @@ void LoopOwner::Claim() {
 }
 
 void LoopOwner::Vacate(bool shares, int64_t now_ns) {
-  is_quiet_ = now_ns - left_ns_ > kAwayNs;
+  is_quiet_ = now_ns - left_ns_ > kAwayNs / 4;
   left_ns_ = now_ns;
   if (!shares || stopping_) {
     state_ = State::kOwnThread;

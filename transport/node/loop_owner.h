@@ -110,7 +110,7 @@ class LoopOwner {
   std::vector<uint64_t> informed_ ABSL_GUARDED_BY(mu_);
   uint64_t informed_news_ ABSL_GUARDED_BY(mu_) = 0;
   int64_t timer_ns_ ABSL_GUARDED_BY(mu_) = kNever;
-  // True if more than kAwayNs have passed between the last two returns.
+  // True if the last two returns were so far apart that few rounds would share an expiry.
   bool is_quiet_ ABSL_GUARDED_BY(mu_) = false;
 
   // The following members change only with mu_.

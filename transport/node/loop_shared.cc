@@ -1,6 +1,7 @@
 // The methods of Loop that only LoopMode::kShared uses. loop_owner.h explains the mode.
 
 #include <algorithm>
+#include <utility>
 
 #include "absl/base/attributes.h"
 #include "transport/node/loop.h"
@@ -8,6 +9,10 @@
 namespace hawser {
 namespace {
 
+// A shorter pause between two calls of the poller is the normal work of a Raft with its messages.
+constexpr int64_t kPauseNs = 10'000;
+// After a shorter absence, another thread could not have responded much earlier.
+constexpr int64_t kAbsenceNs = 40'000;
 // A Raft that is away for longer does more than handle messages, so the loop could work meanwhile.
 constexpr int64_t kLongAbsenceNs = 200'000;
 // A shorter turn is not worth the wake-up of another thread.
@@ -24,7 +29,7 @@ void Loop::WakePollers() {
 // Inlined, these two would make each Send of the other modes 2 % slower.
 ABSL_ATTRIBUTE_NOINLINE bool Loop::TryEnterAsPoller() {
   if (!owner_.OnPoller() || !TryEnter()) return false;
-  core_->turn()->set_now(clock_->NowNs());
+  EndPause();
   busy_peers_ = core_->busy_peers();
   return true;
 }
@@ -62,31 +67,39 @@ ABSL_ATTRIBUTE_HOT bool Loop::RunAsPoller(int64_t deadline_ns) {
   while (!must_return() && core_->turn()->now_ns() < deadline_ns) RunTurn(deadline_ns);
   const bool callback_ran = core_->turn()->TakeCallbackRan();
   const int64_t now_ns = clock_->NowNs();
+  if (callback_ran) sharing_.OnWakeUpSaved();
   const bool shares = sharing_.Shares(now_ns);
   Leave();
   return owner_.Return(callback_ran, shares, now_ns);
 }
 
-bool Loop::CatchUp() {
-  // The time of the turn is that of the poller's last Send, if it has sent anything.
-  const int64_t sent_ns = core_->turn()->now_ns();
+int64_t Loop::EndPause() {
+  // The time of the turn is that of the poller's last call.
   const int64_t now_ns = clock_->NowNs();
+  const int64_t pause_ns = now_ns - core_->turn()->now_ns();
+  if (pause_ns > kPauseNs && HasWaitingWork()) delayed_ns_ += pause_ns;
   core_->turn()->set_now(now_ns);
+  return now_ns;
+}
+
+bool Loop::CatchUp() {
+  const int64_t now_ns = EndPause();
   const int64_t absence_ns = now_ns - owner_.left_ns();
   const bool is_long = absence_ns > kLongAbsenceNs;
-  if (HasWaitingWork()) {
-    sharing_.OnAbsence(is_long ? absence_ns : now_ns - sent_ns, now_ns);
-    return false;
-  }
-  int64_t lost_ns = 0;
-  if (is_long) {
-    // What has arrived could have been received during the absence.
+  const bool has_waited = HasWaitingWork();
+  int64_t lost_ns = std::exchange(delayed_ns_, 0);
+  if (is_long && has_waited) lost_ns = absence_ns;
+  const bool looks = absence_ns > kAbsenceNs && !has_waited;
+  if (looks) {
+    // What has arrived could have been received during the absence, and responded to.
+    if (std::exchange(unsent_, false)) spinner_.Restart();
     RunTurn(kNoWait);
     const int64_t took_ns = clock_->NowNs() - now_ns;
-    if (took_ns > kHeavyTurnNs) lost_ns = std::min(took_ns, absence_ns);
+    if (is_long && took_ns > kHeavyTurnNs) lost_ns = std::min(took_ns, absence_ns);
+    if (turn_has_sent_) lost_ns = absence_ns;
   }
   sharing_.OnAbsence(lost_ns, now_ns);
-  return is_long;
+  return looks;
 }
 
 void Loop::PassNews() {
@@ -106,6 +119,7 @@ void Loop::TakeOver() {
   EnterAsOwner();
   const int64_t now_ns = clock_->NowNs();
   core_->turn()->set_now(now_ns);
+  delayed_ns_ = 0;
   const bool has_waited = HasWaitingWork();
   RunTurn(kNoWait);
   // The poller may wait for a callback elsewhere than in Poll, for example for the result of a

@@ -33,10 +33,13 @@ class SharingPolicy {
     return is_first && sent_before_ != Sent::kRepeatedly;
   }
 
+  // Records that callbacks have run on the application's thread.
+  void OnWakeUpSaved() { balance_ns_ = std::min(balance_ns_ + kSavedNs, kBalanceNsMax); }
+
   // Records an absence of the application's thread, which has delayed work by `lost_ns`.
   void OnAbsence(int64_t lost_ns, int64_t now_ns) {
     if (sent_ != Sent::kNever) sent_before_ = std::exchange(sent_, Sent::kNever);
-    balance_ns_ = std::min(balance_ns_ + kSavedNs - std::min(lost_ns, kLostNsMax), kBalanceNsMax);
+    balance_ns_ -= std::min(lost_ns, kLostNsMax);
     if (balance_ns_ >= 0) return;
     kept_until_ns_ = now_ns - kKeepFactor * balance_ns_;
     balance_ns_ = 0;

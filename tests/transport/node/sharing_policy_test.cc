@@ -19,6 +19,7 @@ double LostShare(int64_t round_ns, int64_t lost_ns) {
   int64_t all_lost_ns = 0;
   for (int64_t now_ns = 0; now_ns < kEndNs; now_ns += round_ns) {
     if (!policy.Shares(now_ns)) continue;
+    policy.OnWakeUpSaved();
     policy.OnAbsence(lost_ns, now_ns);
     all_lost_ns += lost_ns;
   }
@@ -46,6 +47,7 @@ TEST(SharingPolicyTest, RaftThatDelaysItsMessagesLosesAboutOnePercent) {
 TEST(SharingPolicyTest, DelayBelowAWakeUpKeepsSharing) {
   SharingPolicy policy;
   for (int64_t now_ns = 0; now_ns < 1000 * kMs; now_ns += 50 * kUs) {
+    policy.OnWakeUpSaved();
     policy.OnAbsence(15 * kUs, now_ns);
     ASSERT_TRUE(policy.Shares(now_ns));
   }
@@ -53,7 +55,7 @@ TEST(SharingPolicyTest, DelayBelowAWakeUpKeepsSharing) {
 
 TEST(SharingPolicyTest, SavingsPayForOneLongAbsenceButNotForMany) {
   SharingPolicy policy;
-  for (int round = 0; round < 100000; ++round) policy.OnAbsence(0, kMs);
+  for (int round = 0; round < 100000; ++round) policy.OnWakeUpSaved();
   policy.OnAbsence(60000 * kMs, kMs);
   EXPECT_TRUE(policy.Shares(kMs));
   for (int round = 0; round < 6; ++round) policy.OnAbsence(kMs, kMs);
