@@ -47,6 +47,7 @@ struct ProtobufFields : raft_network_internal::CommonFields<Message> {
   // After an error, the message is not sent, and the error is logged.
   static absl::Status GetFurther(const Message& message, FurtherFields* further) {
     namespace internal = raft_network_internal;
+    if (internal::IsOrdinary(message)) return absl::OkStatus();
     using Entry = std::remove_pointer_t<internal::AddedEntry<Message>>;
     static const bool kUsualSizes = internal::KnownOfMessage<Message>::HaveUsualSizes() &&
                                     internal::KnownOfEntry<Entry>::HaveUsualSizes();

@@ -100,6 +100,11 @@ using ValueOf = std::decay_t<decltype(Field::Get(std::declval<const T&>()))>;
 template <typename Field, typename T>
 inline constexpr bool kHas = kDetected<ValueOf, Field, T>;
 
+template <typename Field, typename T>
+using IfNumber = std::enable_if_t<std::is_integral_v<ValueOf<Field, T>>>;
+template <typename Field, typename T>
+inline constexpr bool kHasNumber = kDetected<IfNumber, Field, T>;
+
 // The field A if T has it, and otherwise B.
 template <typename T, typename A, typename B>
 using Either = std::conditional_t<kHas<A, T>, A, B>;

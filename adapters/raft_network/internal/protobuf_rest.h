@@ -69,6 +69,37 @@ using KnownOfMessage = KnownFields<Message, TypeField<Message>, field::to, field
 template <typename Entry>
 using KnownOfEntry = KnownFields<Entry, TypeField<Entry>, field::term, field::index, field::data>;
 
+template <typename T>
+using Reflection = decltype(std::declval<const T&>().GetReflection());
+
+// Returns true if the class of `part` declares only `count` fields, and `part` has no others.
+template <typename T>
+bool HasOnlyDeclared(const T& part, int count) {
+  static const auto* const reflection = part.GetReflection();
+  static const int declared =
+      T::descriptor()->extension_range_count() == 0 ? T::descriptor()->field_count() : -1;
+  return declared == count && reflection->GetUnknownFields(part).empty();
+}
+
+// Returns true if the full runtime shows that `message` has no further fields, which is faster than
+// computing its size.
+template <typename Message>
+bool IsOrdinary(const Message& message) {
+  if constexpr (kDetected<Reflection, Message>) {
+    int count = 12;
+    if constexpr (kHas<field::responses, Message> && kHasNumber<field::vote, Message>) {
+      if (message.vote() != 0 || !message.responses().empty()) return false;
+      count += 2;
+    }
+    for (const auto& entry : message.entries()) {
+      if (!HasOnlyDeclared(entry, 4)) return false;
+    }
+    return !message.has_snapshot() && HasOnlyDeclared(message, count);
+  } else {
+    return false;
+  }
+}
+
 // Returns true if the snapshot of `message` has something besides default values.
 template <typename Message>
 bool HasSnapshot(const Message& message) {

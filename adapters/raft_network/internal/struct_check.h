@@ -20,11 +20,6 @@ using ContextBytes = decltype(ViewOfBytes(field::context::Get(std::declval<const
 template <typename Entry>
 inline constexpr bool kHasContextBytes = kDetected<ContextBytes, Entry>;
 
-template <typename Field, typename T>
-using IfNumber = std::enable_if_t<std::is_integral_v<ValueOf<Field, T>>>;
-template <typename Field, typename T>
-inline constexpr bool kHasNumber = kDetected<IfNumber, Field, T>;
-
 #define HAWSER_KNOWN_FIELDS(count, ...)                \
   if constexpr (kKnown == (count)) {                   \
     [[maybe_unused]] const auto& [__VA_ARGS__] = part; \

@@ -9,6 +9,7 @@
 
 #include "adapters/raft_network/internal/type_numbers.h"
 #include "codec/raftpb_wire.h"
+#include "raftpb/hawser_raftpb.pb.h"
 #include "tests/adapters/raft_network/ports.pb.h"
 
 namespace hawser::raft_network_internal {
@@ -66,6 +67,21 @@ TEST(ProtobufFieldsTest, SmallestFurtherFieldIsFoundBesideNumbersOfEachLength) {
       message.mutable_entries(bits % 5)->set_context(std::string(1 + bits * bits * 5, 'c'));
       ExpectToArrive(message, /*expected_further=*/true);
     }
+  }
+}
+
+TEST(ProtobufFieldsTest, FullRuntimeFindsVoteResponsesAndUnknownFields) {
+  raftpb::Message ordinary;
+  ordinary.add_entries()->set_data("data");
+  ordinary = Carried(ordinary);
+  EXPECT_TRUE(IsOrdinary(ordinary));
+  std::vector<raftpb::Message> messages(4, ordinary);
+  messages[0].set_vote(1);
+  messages[1].add_responses()->set_index(2);
+  messages[2].mutable_unknown_fields()->AddVarint(20, 3);
+  messages[3].mutable_entries(0)->mutable_unknown_fields()->AddVarint(20, 4);
+  for (const raftpb::Message& each : messages) {
+    EXPECT_EQ(Carried(each).SerializeAsString(), each.SerializeAsString());
   }
 }
 
