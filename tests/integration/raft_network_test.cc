@@ -314,6 +314,8 @@ class RaftNetworkBacklogTest : public RaftNetworkClusterTest {
       if (i % 10 == 0) Commit("");
     }
     Options options = OptionsOf(3);
+    // Otherwise, the link could take a whole window of appends out of the queue.
+    options.receive_window_bytes = 2 * kMessageBytesMax;
     options.leased_bytes_max = 2 * kMessageBytesMax;
     Start(options);
   }
