@@ -39,7 +39,8 @@ namespace hawser {
 // to RaftNetwork, which is not checked. It can be empty if the field need not arrive:
 //
 //   struct MyFields : hawser::PlainFields<Message> {
-//     static absl::Status GetFurther(const Message& message, hawser::FurtherFields* further) {
+//     static absl::Status GetFurther(const Message& message, hawser::MessageType,
+//                                    hawser::FurtherFields* further) {
 //       further->of_message = message.trace;
 //       return absl::OkStatus();
 //     }
@@ -92,8 +93,8 @@ struct PlainFields : raft_network_internal::CommonFields<Message> {
 
   // The bytes of a message are "VOTE;COMMIT_TERM;REQUEST_SNAPSHOT;PRIORITY", and those of an entry
   // are its context.
-  static absl::Status GetFurther(const Message& message, FurtherFields* further) {
-    if (absl::Status status = CheckLocalFields(message); !status.ok()) return status;
+  static absl::Status GetFurther(const Message& message, MessageType type, FurtherFields* further) {
+    if (absl::Status status = CheckLocalFields(message, type); !status.ok()) return status;
     const uint64_t numbers[] = {
         NumberIn<field::vote>(message), NumberIn<field::commit_term>(message),
         NumberIn<field::request_snapshot>(message), NumberIn<field::priority>(message)};
@@ -135,11 +136,11 @@ struct PlainFields : raft_network_internal::CommonFields<Message> {
       raft_network_internal::kHasContextBytes<typename decltype(Message::entries)::value_type>;
 
   // Returns an error if `message` has a field that etcd-raft never sends in such a message.
-  static absl::Status CheckLocalFields(const Message& message) {
+  static absl::Status CheckLocalFields(const Message& message, MessageType type) {
     if constexpr (raft_network_internal::kHas<field::responses, Message>) {
       if (!message.responses.empty()) return absl::InvalidArgumentError("it has responses");
     }
-    if (raft_network_internal::TypeOf<MessageType>(message) != MessageType::kSnap &&
+    if (type != MessageType::kSnap &&
         !(message.snapshot.data.empty() &&
           Voters::Get(message.snapshot.metadata.conf_state).empty())) {
       return absl::InvalidArgumentError("it has a snapshot, but not the type of MsgSnap, 7");

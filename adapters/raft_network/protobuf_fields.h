@@ -3,9 +3,7 @@
 
 // ProtobufFields converts the messages of a port of etcd-raft that has protobuf classes.
 
-#include <cstddef>
 #include <string>
-#include <type_traits>
 #include <utility>
 
 #include "absl/status/status.h"
@@ -44,29 +42,11 @@ struct ProtobufFields : raft_network_internal::CommonFields<Message> {
   }
 
   // Optional. Stores what the functions above leave out in `further`, which is empty at first.
-  // After an error, the message is not sent, and the error is logged.
-  static absl::Status GetFurther(const Message& message, FurtherFields* further) {
-    namespace internal = raft_network_internal;
-    if (internal::IsOrdinary(message)) return absl::OkStatus();
-    using Entry = std::remove_pointer_t<internal::AddedEntry<Message>>;
-    static const bool kUsualSizes = internal::KnownOfMessage<Message>::HaveUsualSizes() &&
-                                    internal::KnownOfEntry<Entry>::HaveUsualSizes();
-    const size_t size = message.ByteSizeLong();  // Also sets the cached sizes of the entries.
-    size_t known = internal::KnownOfMessage<Message>::SizeIn(message);
-    for (int i = 0; i < message.entries_size(); ++i) {
-      const Entry& entry = message.entries(i);
-      const auto entry_size = static_cast<size_t>(entry.GetCachedSize());
-      known += internal::NestedSize(entry_size);
-      if (kUsualSizes && entry_size == internal::KnownOfEntry<Entry>::SizeIn(entry)) continue;
-      further->of_entries.resize(message.entries_size());
-      further->of_entries[i] = internal::RestOfEntry(entry);
-    }
-    const bool is_snap = internal::TypeOf<MessageType>(message) == MessageType::kSnap;
-    if (message.has_snapshot() && (is_snap || !internal::HasSnapshot(message))) {
-      known += internal::NestedSize(internal::KnownSizeOfSnapshot(message.snapshot()));
-    }
-    if (!kUsualSizes || size != known) {
-      further->of_message = internal::RestOfMessage(message, is_snap);
+  // `type` is that of the view. After an error, the message is not sent, and the error is logged.
+  // This function finds nothing in a class with other names, so a derived struct must replace it.
+  static absl::Status GetFurther(const Message& message, MessageType type, FurtherFields* further) {
+    if constexpr (raft_network_internal::kHasKnownNames<Message>) {
+      raft_network_internal::FindFurther(message, type == MessageType::kSnap, further);
     }
     return absl::OkStatus();
   }
@@ -75,18 +55,11 @@ struct ProtobufFields : raft_network_internal::CommonFields<Message> {
   // false if the bytes are malformed. Is called only if there are bytes, and `of_entries` then has
   // an element for each entry.
   static bool SetFurther(const FurtherFields& further, Message* message) {
-    // The CopyOf of a derived struct may have set fields already, and merging would repeat lists.
-    FurtherFields present;
-    GetFurther(*message, &present).IgnoreError();
-    present.of_entries.resize(further.of_entries.size());
-    for (int i = 0; i < message->entries_size(); ++i) {
-      if (!present.of_entries.at(i).empty()) continue;
-      if (!raft_network_internal::MergeRest(further.of_entries[i], message->mutable_entries(i))) {
-        return false;
-      }
+    if constexpr (raft_network_internal::kHasKnownNames<Message>) {
+      return raft_network_internal::MergeFurther(further, message);
+    } else {
+      return false;
     }
-    return !present.of_message.empty() ||
-           raft_network_internal::MergeRest(further.of_message, message);
   }
 };
 

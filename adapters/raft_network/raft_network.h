@@ -85,8 +85,9 @@ class RaftNetwork : private RaftHandler {
                      const std::set<NodeId>& removed = {}) {
     // Disconnects a former member of whose removal this node does not know.
     if (options.peer_idle_ms == 0) options.peer_idle_ms = 5000;
-    if (options.loop_mode == LoopMode::kThread && !raft_.wake)
+    if (options.loop_mode == LoopMode::kThread && !raft_.wake) {
       options.loop_mode = LoopMode::kShared;
+    }
     options_ = std::move(options);
     auto transport = Transport::Create(options_, this);
     if (!transport.ok()) return transport.status();
@@ -112,7 +113,8 @@ class RaftNetwork : private RaftHandler {
 
   // Takes the Raft's ConfState: at the start, after each applied change, and after each installed
   // snapshot. A member that has left all its lists is removed: its connections are refused from now
-  // on, and its on_removed runs. Its id cannot be used again.
+  // on, and its on_removed runs. Its id cannot be used again. So pass the states in the order of
+  // the log, and begin with the one from which the Raft replays it.
   //
   // Deprecated: a list of ids sets only the voters, and removes nobody.
   template <typename ConfState = std::vector<NodeId>>
@@ -148,7 +150,8 @@ class RaftNetwork : private RaftHandler {
   }
 
   // Passes everything that has arrived to the Raft. If there is nothing, waits up to `patience`,
-  // and runs the event loop meanwhile, so do not hold a lock that Options::log_sink takes.
+  // and runs the event loop meanwhile, so do not hold a lock that Options::log_sink, or the
+  // callback of one of your calls, takes.
   // If this member has been removed, also waits up to 5 s until its last messages have arrived.
   void Deliver(std::chrono::nanoseconds patience = {}) {
     Arrivals arrivals = inbox_.Take(patience);

@@ -300,13 +300,14 @@ class RaftNetworkBacklogTest : public RaftNetworkClusterTest {
   static constexpr size_t kEntryBytes = 32 << 10;
 
   // `limit` makes the queues of members 1 and 2 small.
-  void Begin(size_t window, const std::function<void(Options*)>& limit) {
+  void Begin(size_t window, const std::function<void(Options*)>& limit,
+             size_t append_bytes_max = kEntryBytes) {
     for (const NodeId node : {1, 2}) {
       Options options = OptionsOf(node);
       limit(&options);
       Start(options);
       member(node).window = window;
-      member(node).append_bytes_max = kEntryBytes;
+      member(node).append_bytes_max = append_bytes_max;
     }
     Elect(1);
     for (int i = 1; i <= 600 && !HasFailure(); ++i) {
@@ -375,6 +376,12 @@ TEST_F(RaftNetworkBacklogTest, FollowerCatchesUpWithASmallMemoryLimit) {
 
 TEST_F(RaftNetworkBacklogTest, FollowerCatchesUpIfTheQueueLimitsMessages) {
   Begin(512, [](Options* options) { options->tuning.append_queue_messages_max = 64; });
+  ExpectToCatchUp();
+  EXPECT_GT(Refusals(), 0);
+}
+
+TEST_F(RaftNetworkBacklogTest, FollowerCatchesUpIfEachAppendIsSplitAndExceedsTheQueue) {
+  Begin(512, LimitQueue, /*append_bytes_max=*/SIZE_MAX);
   ExpectToCatchUp();
   EXPECT_GT(Refusals(), 0);
 }

@@ -54,6 +54,13 @@ class AppendGaps {
     return false;
   }
 
+  // Returns true if the Raft goes back to a gap with `append`, which IsUseless has seen.
+  bool IsProbe(const MessageView& append) const {
+    const auto found = gaps_.find(append.to);
+    return found != gaps_.end() && found->second.state == State::kProbing &&
+           found->second.index == append.index;
+  }
+
   // Takes the results of a batch in their order, after IsUseless has seen all its appends.
   void OnSent(const MessageView& append, SendResult result) {
     const auto found = gaps_.find(append.to);

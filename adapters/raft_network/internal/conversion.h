@@ -77,8 +77,8 @@ struct ViewStorage {
 };
 
 template <typename Fields, typename Message>
-using GetFurtherResult =
-    decltype(Fields::GetFurther(std::declval<const Message&>(), std::declval<FurtherFields*>()));
+using GetFurtherResult = decltype(Fields::GetFurther(std::declval<const Message&>(), MessageType(),
+                                                     std::declval<FurtherFields*>()));
 
 template <typename Message, typename Fields>
 struct Conversion {
@@ -90,7 +90,7 @@ struct Conversion {
       FurtherFields& further = storage->further;
       further.of_message.clear();
       further.of_entries.clear();
-      absl::Status status = Fields::GetFurther(message, &further);
+      absl::Status status = Fields::GetFurther(message, view->type, &further);
       if (!status.ok() || (further.of_message.empty() && further.of_entries.empty())) return status;
       // A ViewOf that sets unknown fields carries the further fields in its own way.
       if (HasUnknownFields(*view)) return status;

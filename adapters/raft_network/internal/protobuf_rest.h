@@ -11,7 +11,9 @@
 #include <string>
 #include <type_traits>
 
+#include "adapters/raft_network/further_fields.h"
 #include "adapters/raft_network/internal/field_names.h"
+#include "adapters/raft_network/internal/protobuf_bytes.h"
 
 namespace hawser::raft_network_internal {
 
@@ -34,6 +36,8 @@ class KnownFields {
 
   // Returns true if SizeIn is right for T, which it is not for types such as fixed64.
   static bool HaveUsualSizes() { return (HasUsualSize<Fields>() && ...); }
+
+  static constexpr bool kExist = (kHas<Fields, T> && ...);
 
   static void Clear(T* part) { (Fields::Clear(part), ...); }
 
@@ -68,6 +72,15 @@ using KnownOfMessage = KnownFields<Message, TypeField<Message>, field::to, field
                                    field::reject, RejectHintField<Message>, field::context>;
 template <typename Entry>
 using KnownOfEntry = KnownFields<Entry, TypeField<Entry>, field::term, field::index, field::data>;
+
+template <typename Message>
+using EntryOf = std::remove_pointer_t<AddedEntry<Message>>;
+template <typename Message>
+using IfKnownNames =
+    std::enable_if_t<KnownOfMessage<Message>::kExist && KnownOfEntry<EntryOf<Message>>::kExist &&
+                     kHas<field::data, ValueOf<field::snapshot, Message>>>;
+template <typename Message>
+inline constexpr bool kHasKnownNames = kDetected<IfKnownNames, Message>;
 
 template <typename T>
 using Reflection = decltype(std::declval<const T&>().GetReflection());
@@ -142,14 +155,56 @@ std::string RestOfMessage(const Message& message, bool is_snap) {
   return rest.SerializePartialAsString();
 }
 
-// Adds the fields in `rest` to `part`. Returns false if they are malformed.
+// Stores the further fields of `message` and of its entries in `further`.
+template <typename Message>
+void FindFurther(const Message& message, bool is_snap, FurtherFields* further) {
+  if (IsOrdinary(message)) return;
+  using Entry = EntryOf<Message>;
+  static const bool kUsualSizes =
+      KnownOfMessage<Message>::HaveUsualSizes() && KnownOfEntry<Entry>::HaveUsualSizes();
+  const size_t size = message.ByteSizeLong();  // Also sets the cached sizes of the entries.
+  size_t known = KnownOfMessage<Message>::SizeIn(message);
+  for (int i = 0; i < message.entries_size(); ++i) {
+    const Entry& entry = message.entries(i);
+    const auto entry_size = static_cast<size_t>(entry.GetCachedSize());
+    known += NestedSize(entry_size);
+    if (kUsualSizes && entry_size == KnownOfEntry<Entry>::SizeIn(entry)) continue;
+    further->of_entries.resize(message.entries_size());
+    further->of_entries[i] = RestOfEntry(entry);
+  }
+  if (message.has_snapshot() && (is_snap || !HasSnapshot(message))) {
+    known += NestedSize(KnownSizeOfSnapshot(message.snapshot()));
+  }
+  if (!kUsualSizes || size != known) further->of_message = RestOfMessage(message, is_snap);
+}
+
+// Adds the fields in `rest` to `part`, except those in `present`. Returns false if they are
+// malformed.
 template <typename T>
-bool MergeRest(const std::string& rest, T* part) {
+bool MergeRest(const std::string& rest, const std::string& present, T* part) {
   if (rest.empty()) return true;
   T parsed;
-  if (!parsed.ParsePartialFromString(rest)) return false;
+  if (!parsed.ParsePartialFromString(present.empty() ? rest : WithoutFieldsOf(present, rest))) {
+    return false;
+  }
   part->MergeFrom(parsed);
   return true;
+}
+
+// Adds `further` to `message`. Returns false if the bytes are malformed.
+template <typename Message>
+bool MergeFurther(const FurtherFields& further, Message* message) {
+  // The CopyOf of a derived struct may have set fields already, and merging would repeat lists.
+  FurtherFields present;
+  FindFurther(*message, /*is_snap=*/true, &present);
+  present.of_entries.resize(message->entries_size());
+  if (further.of_entries.size() != present.of_entries.size()) return false;
+  for (int i = 0; i < message->entries_size(); ++i) {
+    if (!MergeRest(further.of_entries[i], present.of_entries[i], message->mutable_entries(i))) {
+      return false;
+    }
+  }
+  return MergeRest(further.of_message, present.of_message, message);
 }
 
 }  // namespace hawser::raft_network_internal

@@ -46,28 +46,11 @@ class Sender {
     return storage;
   }
 
-  // Adds a message, which must stay valid until Finish. Splits an append that is too large for
-  // either node, because the Raft would repeat it without end. Returns false if a part is still too
-  // large, and then leaves out the later parts.
+  // Adds a message, which must stay valid until Finish. Returns false if it is too large even in
+  // parts.
   bool Add(MessageView view) {
-    const bool is_append = view.type == MessageType::kApp;
-    if (is_append && gaps_.IsUseless(view)) KeepEntries(0, &view);
-    const size_t count = view.entries.size();
-    const int64_t bytes = PayloadBytes(view);
-    const bool fits =
-        !is_append || count == 0 || bytes <= transport_->PayloadBytesMax(view.to, count);
-    if (fits || count == 1) {
-      batch_.push_back({view.to, kGroup, view, {}});
-      batch_bytes_ += bytes;
-      if (batch_bytes_ >= kBatchBytes) Flush();
-      return fits;
-    }
-    MessageView rest = view;
-    KeepEntries(count / 2, &view);
-    rest.entries.remove_prefix(count / 2);
-    rest.index = view.entries.back().index;
-    rest.log_term = view.entries.back().term;
-    return Add(view) && Add(rest);
+    if (view.type == MessageType::kApp && gaps_.IsUseless(view)) KeepEntries(0, &view);
+    return AddInParts(view);
   }
 
   // Sends the messages that were added, and returns the members that the Raft must probe again.
@@ -95,6 +78,29 @@ class Sender {
       bytes += entry.data.size() + entry.unknown_fields.size();
     }
     return static_cast<int64_t>(bytes);
+  }
+
+  // Splits an append that is too large for either node, because the Raft would repeat it without
+  // end. Returns false if a part is still too large, and then leaves out the later parts.
+  bool AddInParts(MessageView view) {
+    const size_t count = view.entries.size();
+    const int64_t bytes = PayloadBytes(view);
+    const bool fits = view.type != MessageType::kApp || count == 0 ||
+                      bytes <= transport_->PayloadBytesMax(view.to, count);
+    if (fits || count == 1) {
+      batch_.push_back({view.to, kGroup, view, {}});
+      batch_bytes_ += bytes;
+      if (batch_bytes_ >= kBatchBytes) Flush();
+      return fits;
+    }
+    MessageView rest = view;
+    KeepEntries(count / 2, &view);
+    // The response to the first part of a probe makes the Raft send all the rest again.
+    if (gaps_.IsProbe(view)) return AddInParts(view);
+    rest.entries.remove_prefix(count / 2);
+    rest.index = view.entries.back().index;
+    rest.log_term = view.entries.back().term;
+    return AddInParts(view) && Add(rest);
   }
 
   void Flush() {

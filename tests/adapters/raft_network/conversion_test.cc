@@ -129,7 +129,66 @@ struct RouteFields : ProtobufFields<ports::Message> {
 TEST(ProtobufFieldsTest, ListThatADerivedStructCarriesIsNotRepeated) {
   ports::Message message = Append(1);
   message.add_route(9);
-  EXPECT_EQ((Carried<ports::Message, RouteFields>(message).route_size()), 1);
+  message.set_request_snapshot(300);
+  const ports::Message copy = Carried<ports::Message, RouteFields>(message);
+  EXPECT_EQ(copy.route_size(), 1);
+  EXPECT_EQ(copy.request_snapshot(), 300);
+}
+
+TEST(ProtobufFieldsTest, FieldsOfEachWireTypeCanBeLeftOut) {
+  const std::vector<std::string> fields = {"\x08\x81\x01",
+                                           "\x11"
+                                           "12345678",
+                                           "\x1a\x02no",
+                                           "\xa5\x01"
+                                           "1234"};
+  const std::string truncated = "\x2a\x05no";
+  for (const std::string& left_out : fields) {
+    std::string all, expected;
+    for (const std::string& field : fields) {
+      all += field;
+      if (field != left_out) expected += field;
+    }
+    EXPECT_EQ(WithoutFieldsOf(left_out, all + truncated), expected + truncated);
+  }
+}
+
+// Converts a port whose MsgSnap has the number 0.
+template <typename Base, typename Message>
+struct RenumberingFields : Base {
+  static MessageView ViewOf(const Message& message, std::vector<EntryView>* entries) {
+    MessageView view = Base::ViewOf(message, entries);
+    view.type = MessageType::kSnap;
+    return view;
+  }
+};
+
+TEST(ProtobufFieldsTest, SnapshotWithAnotherNumberIsNoFurtherField) {
+  ports::Message message;
+  message.mutable_snapshot()->set_data("state");
+  using Fields = RenumberingFields<ProtobufFields<ports::Message>, ports::Message>;
+  bool further = true;
+  EXPECT_EQ((Carried<ports::Message, Fields>(message, &further).snapshot().data()), "state");
+  EXPECT_FALSE(further);
+}
+
+struct OtherNamesFields : ProtobufFields<ports::OtherNames> {
+  static MessageView ViewOf(const ports::OtherNames& message, std::vector<EntryView>*) {
+    MessageView view;
+    view.log_term = message.previous_term();
+    return view;
+  }
+  static ports::OtherNames CopyOf(const MessageView& view) {
+    ports::OtherNames message;
+    message.set_previous_term(view.log_term);
+    return message;
+  }
+};
+
+TEST(ProtobufFieldsTest, StructForOtherNamesCanDerive) {
+  ports::OtherNames message;
+  message.set_previous_term(4);
+  EXPECT_EQ((Carried<ports::OtherNames, OtherNamesFields>(message).previous_term()), 4);
 }
 
 TEST(ProtobufFieldsTest, TypesWithOtherNumbersAreNamedAndLargeOnesAreInvalid) {
@@ -191,12 +250,22 @@ TEST(PlainFieldsTest, OptionalFieldsArrive) {
   EXPECT_EQ(copy.entries[1].context, message.entries[1].context);
 }
 
+TEST(PlainFieldsTest, SnapshotWithAnotherNumberArrives) {
+  using Message = Plain<SimpleState>;
+  Message message;
+  message.type = 0;
+  message.snapshot.data = "state";
+  using Fields = RenumberingFields<PlainFields<Message>, Message>;
+  EXPECT_EQ((Carried<Message, Fields>(message).snapshot.data), "state");
+}
+
 TEST(PlainFieldsTest, ResponsesAreRefused) {
   Plain<SimpleState> message;
   message.responses.resize(1);
   FurtherFields further;
-  EXPECT_EQ(PlainFields<Plain<SimpleState>>::GetFurther(message, &further).message(),
-            "it has responses");
+  EXPECT_EQ(
+      PlainFields<Plain<SimpleState>>::GetFurther(message, MessageType::kSnap, &further).message(),
+      "it has responses");
 }
 
 TEST(PlainFieldsTest, OnlyAJointSnapshotHasTheLongerMetadataAndNeedsAllLists) {
