@@ -127,8 +127,8 @@ class Loop final : public LoopThread, public LinkAcceptor {
   // Makes the event loop stop like Stop, but after the current turn.
   void StopAtEndOfTurn(int64_t deadline_ns) {
     core_->turn()->EndDeliveryAt(deadline_ns);
+    owner_.Stop();  // Comes first, because a poller that sees the deadline must not get the loop.
     stop_deadline_ns_.store(deadline_ns);
-    owner_.Stop();
   }
   bool ended() const { return ended_.load(); }
 

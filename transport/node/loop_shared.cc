@@ -93,10 +93,12 @@ bool Loop::CatchUp() {
   if (looks) {
     // What has arrived could have been received during the absence, and responded to.
     if (std::exchange(unsent_, false)) spinner_.Restart();
+    const uint64_t responses = core_->turn()->responses();
     RunTurn(kNoWait);
     const int64_t took_ns = clock_->NowNs() - now_ns;
     if (is_long && took_ns > kHeavyTurnNs) lost_ns = std::min(took_ns, absence_ns);
-    if (turn_has_sent_) lost_ns = absence_ns;
+    // A peer or another thread has waited for this turn.
+    if (turn_has_sent_ || core_->turn()->responses() != responses) lost_ns = absence_ns;
   }
   sharing_.OnAbsence(lost_ns, now_ns);
   return looks;

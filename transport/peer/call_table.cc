@@ -187,6 +187,7 @@ void CallTable::EndWithResponse(bool append, GroupId group, uint64_t number, Cal
     return;
   }
   ++ended_[static_cast<int>(result.status)];
+  if (!append) shared_->turn->CountResponse();
   std::move(done)(std::move(result));
 }
 

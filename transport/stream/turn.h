@@ -134,6 +134,10 @@ class Turn {
   bool callback_ran() const { return callback_ran_; }
   bool TakeCallbackRan() { return std::exchange(callback_ran_, false); }
 
+  // Counts a response to a call other than an append. Its caller is often not the Raft's thread.
+  void CountResponse() { ++responses_; }
+  uint64_t responses() const { return responses_; }
+
   // --- Long turns ---
 
   // Must be called before each message that is delivered to the application. Calls the function of
@@ -195,6 +199,7 @@ class Turn {
   bool out_of_time_ = false;
   bool rejected_ = false;
   bool callback_ran_ = false;
+  uint64_t responses_ = 0;
   std::atomic<int64_t> end_delivery_ns_{kNever};
   std::function<void()> acknowledge_ = [] {};
   std::vector<absl::AnyInvocable<void() &&>> at_end_;
