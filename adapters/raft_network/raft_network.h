@@ -95,6 +95,11 @@ class RaftNetwork : private RaftHandler {
     sender_.emplace(transport_.get(), &warnings_);
     if (options_.loop_mode == LoopMode::kShared) inbox_.WaitIn(transport_.get());
     WarnOfTypeNumbers();
+    if (Conversion::MissesFurther()) {
+      warnings_.Write(
+          "only the fields of your ViewOf arrive, because the messages lack etcd's names; "
+          "define GetFurther and SetFurther in your Fields");
+    }
     for (const NodeId node : removed) Remove(node, Cause::kRestored);
     for (const auto& [node, address] : addresses) {
       if (absl::Status status = SetPeer(node, address); !status.ok()) return status;

@@ -205,6 +205,21 @@ TEST_F(SharedLoopTest, ResponsesOfCallbacksDoNotKeepWaitingForSyncs) {
   EXPECT_LT(on_this_thread, 30);
 }
 
+TEST_F(SharedLoopTest, ResultsOfCallsDoNotKeepWaitingForSyncs) {
+  TakeLoop();
+  int on_this_thread = 0;
+  for (int round = 0; round < 100; ++round) {
+    callback_thread_ = 0;
+    a_->Call(2, "missing", "", Patience(),
+             [this](const CallResult&) { callback_thread_ = ThreadId(); });
+    a_->Poll(absl::InfinitePast());  // Sends the call, so that only its response waits.
+    absl::SleepFor(absl::Microseconds(700));
+    while (callback_thread_ == 0) a_->Poll(absl::Now() + absl::Microseconds(100));
+    on_this_thread += callback_thread_ == ThreadId();
+  }
+  EXPECT_LT(on_this_thread, 30);
+}
+
 TEST_F(SharedLoopTest, PollerThatAlwaysHasNewsStillReceives) {
   TakeLoop();
   const size_t before = raft_a_.MessageCount();
@@ -326,12 +341,13 @@ TEST_F(SharedLoopTest, SignalHandlerOnThePollerCanCallWake) {
     for (; !ends; absl::SleepFor(absl::Microseconds(20))) pthread_kill(poller, SIGUSR1);
   });
   // Calls that do not wait let the signals interrupt all parts of Poll.
-  const absl::Time enough = absl::Now() + absl::Seconds(2);
-  while (handled == 0 || (handled < 2000 && absl::Now() < enough)) {
+  const absl::Time start = absl::Now();
+  while (handled < 2000 && absl::Now() - start < absl::Seconds(handled == 0 ? 30 : 2)) {
     a_->Poll(absl::InfinitePast());
   }
   ends = true;
   sender.join();
+  EXPECT_GT(handled, 0);
   TakeLoop();
   std::signal(SIGUSR1, before);
 }

@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <iterator>
 #include <map>
+#include <set>
 
 #include "codec/message_view.h"
 #include "transport/send_result.h"
@@ -54,8 +55,10 @@ class AppendGaps {
     return false;
   }
 
-  // Returns true if the Raft goes back to a gap with `append`, which IsUseless has seen.
+  // Returns true if the Raft goes back with `append`, which IsUseless has seen: to a gap, or after
+  // a rejection.
   bool IsProbe(const MessageView& append) const {
+    if (rejecting_.count(append.to) != 0) return true;
     const auto found = gaps_.find(append.to);
     return found != gaps_.end() && found->second.state == State::kProbing &&
            found->second.index == append.index;
@@ -77,6 +80,11 @@ class AppendGaps {
   // Takes each received message.
   void OnReceived(const MessageView& message) {
     if (message.type != MessageType::kAppResp) return;
+    if (message.reject) {
+      rejecting_.insert(message.from);
+    } else {
+      rejecting_.erase(message.from);
+    }
     const auto found = gaps_.find(message.from);
     if (found == gaps_.end() || message.term < found->second.term) return;
     Gap& gap = found->second;
@@ -114,6 +122,7 @@ class AppendGaps {
   };
 
   std::map<NodeId, Gap> gaps_;
+  std::set<NodeId> rejecting_;  // The followers whose last response was a rejection.
 };
 
 }  // namespace hawser::raft_network_internal

@@ -80,9 +80,24 @@ template <typename Fields, typename Message>
 using GetFurtherResult = decltype(Fields::GetFurther(std::declval<const Message&>(), MessageType(),
                                                      std::declval<FurtherFields*>()));
 
+template <typename Fields, typename Message>
+using SetFurtherResult = decltype(Fields::SetFurther(FurtherFields(), std::declval<Message*>()));
+
 template <typename Message, typename Fields>
 struct Conversion {
   static constexpr bool kHasFurther = kDetected<GetFurtherResult, Fields, Message>;
+  static_assert(kHasFurther == kDetected<SetFurtherResult, Fields, Message>,
+                "Fields needs both GetFurther and SetFurther, as protobuf_fields.h declares them");
+
+  // Returns true if Fields has the GetFurther of ProtobufFields for a class that it cannot read.
+  static bool MissesFurther() {
+    if constexpr (kIsProtobuf<Message> && std::is_base_of_v<ProtobufFields<Message>, Fields>) {
+      return !kHasKnownNames<Message> &&
+             &Fields::GetFurther == &ProtobufFields<Message>::GetFurther;
+    } else {
+      return false;
+    }
+  }
 
   // Adds the further fields of `message` to `view`, which ViewOf has made with `storage->entries`.
   static absl::Status AddFurther(const Message& message, ViewStorage* storage, MessageView* view) {

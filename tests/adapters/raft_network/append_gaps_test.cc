@@ -41,6 +41,15 @@ class AppendGapsTest : public ::testing::Test {
   AppendGaps gaps_;
 };
 
+TEST_F(AppendGapsTest, AppendAfterARejectionIsAProbeEvenIfTheGapHasClosed) {
+  Respond(20, /*reject=*/false);
+  EXPECT_FALSE(gaps_.IsProbe(Append(20)));
+  Respond(30, /*reject=*/true);
+  EXPECT_TRUE(gaps_.IsProbe(Append(20)));
+  Respond(21, /*reject=*/false);
+  EXPECT_FALSE(gaps_.IsProbe(Append(21)));
+}
+
 TEST_F(AppendGapsTest, AppendsLoseTheirEntriesUntilTheRaftGoesBack) {
   EXPECT_FALSE(Send(11, SendResult::kQueueMessages));
   Respond(10, /*reject=*/false);
