@@ -43,23 +43,19 @@ struct ProtobufFields : raft_network_internal::CommonFields<Message> {
 
   // Optional. Stores what the functions above leave out in `further`, which is empty at first.
   // `type` is that of the view. After an error, the message is not sent, and the error is logged.
-  // This function finds nothing in a class with other names, so a derived struct must replace it.
+  // A struct for a class with other names inherits neither this function nor the next.
+  template <typename Class = Message, typename = raft_network_internal::IfKnownNames<Class>>
   static absl::Status GetFurther(const Message& message, MessageType type, FurtherFields* further) {
-    if constexpr (raft_network_internal::kHasKnownNames<Message>) {
-      raft_network_internal::FindFurther(message, type == MessageType::kSnap, further);
-    }
+    raft_network_internal::FindFurther(message, type == MessageType::kSnap, further);
     return absl::OkStatus();
   }
 
   // Needed with GetFurther. Adds `further` to a message that is otherwise complete, and returns
   // false if the bytes are malformed. Is called only if there are bytes, and `of_entries` then has
   // an element for each entry.
+  template <typename Class = Message, typename = raft_network_internal::IfKnownNames<Class>>
   static bool SetFurther(const FurtherFields& further, Message* message) {
-    if constexpr (raft_network_internal::kHasKnownNames<Message>) {
-      return raft_network_internal::MergeFurther(further, message);
-    } else {
-      return false;
-    }
+    return raft_network_internal::MergeFurther(further, message);
   }
 };
 

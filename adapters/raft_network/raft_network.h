@@ -95,7 +95,7 @@ class RaftNetwork : private RaftHandler {
     sender_.emplace(transport_.get(), &warnings_);
     if (options_.loop_mode == LoopMode::kShared) inbox_.WaitIn(transport_.get());
     WarnOfTypeNumbers();
-    if (Conversion::MissesFurther()) {
+    if constexpr (Conversion::kMissesFurther) {
       warnings_.Write(
           "only the fields of your ViewOf arrive, because the messages lack etcd's names; "
           "define GetFurther and SetFurther in your Fields");

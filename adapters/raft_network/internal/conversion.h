@@ -89,15 +89,9 @@ struct Conversion {
   static_assert(kHasFurther == kDetected<SetFurtherResult, Fields, Message>,
                 "Fields needs both GetFurther and SetFurther, as protobuf_fields.h declares them");
 
-  // Returns true if Fields has the GetFurther of ProtobufFields for a class that it cannot read.
-  static bool MissesFurther() {
-    if constexpr (kIsProtobuf<Message> && std::is_base_of_v<ProtobufFields<Message>, Fields>) {
-      return !kHasKnownNames<Message> &&
-             &Fields::GetFurther == &ProtobufFields<Message>::GetFurther;
-    } else {
-      return false;
-    }
-  }
+  // True if nobody looks for further fields, because Message is a class with other names.
+  static constexpr bool kMissesFurther =
+      kIsProtobuf<Message> && !kHasKnownNames<Message> && !kHasFurther;
 
   // Adds the further fields of `message` to `view`, which ViewOf has made with `storage->entries`.
   static absl::Status AddFurther(const Message& message, ViewStorage* storage, MessageView* view) {

@@ -189,8 +189,8 @@ TEST(ProtobufFieldsTest, StructForOtherNamesCanDerive) {
   ports::OtherNames message;
   message.set_previous_term(4);
   EXPECT_EQ((Carried<ports::OtherNames, OtherNamesFields>(message).previous_term()), 4);
-  EXPECT_TRUE((Conversion<ports::OtherNames, OtherNamesFields>::MissesFurther()));
-  EXPECT_FALSE((Conversion<ports::Message, RouteFields>::MissesFurther()));
+  EXPECT_TRUE((Conversion<ports::OtherNames, OtherNamesFields>::kMissesFurther));
+  EXPECT_FALSE((Conversion<ports::Message, RouteFields>::kMissesFurther));
 }
 
 TEST(ProtobufFieldsTest, TypesWithOtherNumbersAreNamedAndLargeOnesAreInvalid) {
