@@ -240,11 +240,11 @@ void Oracle::CheckReports(const SimAccount& account, const PeerAccounts& status)
   }
 }
 
-void Oracle::CheckMemory(const SimAccount& account, const PeerAccounts& status) {
+void Oracle::CheckMemory(SimAccount* account, const PeerAccounts& status) {
   const Options& options = scenario_.options;
   const uint64_t held_max = 2 * WindowFrames(options);
   if (status.frames_held > held_max) {
-    Fail(absl::StrCat(Name(account), ": ", status.frames_held, " frames wait for a switch"));
+    Fail(absl::StrCat(Name(*account), ": ", status.frames_held, " frames wait for a switch"));
   }
   const std::array<uint64_t, kLaneCount> messages_max = {options.tuning.urgent_queue_messages_max,
                                                          options.tuning.append_queue_messages_max,
@@ -255,11 +255,18 @@ void Oracle::CheckMemory(const SimAccount& account, const PeerAccounts& status) 
   for (int lane = 0; lane < kLaneCount; ++lane) {
     // An empty queue accepts a message of any size.
     const Tally queued = status.queued[lane];
-    if (queued.messages <= messages_max[lane] &&
-        (queued.messages <= 1 || queued.bytes <= bytes_max[lane])) {
+    const auto fits = [&](Tally extra) {
+      return queued.messages <= messages_max[lane] + extra.messages &&
+             (queued.messages <= 1 || queued.bytes <= bytes_max[lane] + extra.bytes);
+    };
+    Tally& before = account->taken_back[lane];
+    if (fits({})) before = status.taken_back;
+    // The messages of a frame that was open when its link ended return to the queue.
+    if (fits({status.taken_back.messages - before.messages,
+              status.taken_back.bytes - before.bytes})) {
       continue;
     }
-    Fail(absl::StrCat(Name(account), ": ", Text(queued), " are queued in lane ",
+    Fail(absl::StrCat(Name(*account), ": ", Text(queued), " are queued in lane ",
                       LaneName(static_cast<Lane>(lane)), ", which is over its limit"));
   }
 }
@@ -291,7 +298,7 @@ void Oracle::Check(uint32_t account_number, const PeerAccounts& status) {
   SimAccount& account = accounts_[account_number];
   CheckLedger(account, status);
   CheckReports(account, status);
-  CheckMemory(account, status);
+  CheckMemory(&account, status);
   if (status.state != account.state) {
     trace_->Line("state ", Name(account), ": ", PeerStateName(account.state), " -> ",
                  PeerStateName(status.state), " (", status.reason_text, ")");

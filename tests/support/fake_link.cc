@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/hash/hash.h"
 #include "base/check.h"
+#include "base/little_endian.h"
 #include "tests/support/fake_link_end.h"
 
 namespace hawser {
@@ -17,6 +19,35 @@ constexpr int64_t kTimeoutNsMin = 200 * int64_t{1000000};
 constexpr size_t kTcpWriteBytes = 8 * 1024;
 // How long an RDMA device repeats a frame that is not acknowledged.
 constexpr int64_t kRetriesNs = 500 * int64_t{1000000};
+// Longer than any test.
+constexpr int64_t kSilenceNs = 1000000 * kMs;
+constexpr uint64_t kFramesPerCompletion = 32;
+constexpr size_t kTagBytes = sizeof(uint64_t);
+
+// Stands in for a cipher whose nonce is the number of the frame.
+uint64_t TagOf(uint64_t number, absl::string_view frame) {
+  return absl::Hash<std::pair<uint64_t, absl::string_view>>()({number, frame});
+}
+
+void Scramble(char* frame, size_t bytes) {
+  for (size_t i = 0; i < bytes; ++i) frame[i] = static_cast<char>(~frame[i]);
+}
+
+size_t Protect(uint64_t number, char* frame, size_t bytes) {
+  Scramble(frame, bytes);
+  StoreLittle<uint64_t>(TagOf(number, {frame, bytes}), frame + bytes);
+  return bytes + kTagBytes;
+}
+
+const char* Restore(uint64_t number, char* frame, uint32_t* bytes) {
+  if (*bytes < kTagBytes) return "a frame has no tag";
+  *bytes -= kTagBytes;
+  if (LoadLittle<uint64_t>(frame + *bytes) != TagOf(number, {frame, *bytes})) {
+    return "a frame has a wrong tag";
+  }
+  Scramble(frame, *bytes);
+  return nullptr;
+}
 
 }  // namespace
 
@@ -33,6 +64,7 @@ FakeLink::FakeLink(FakeProvider* provider, std::string remote_address, LinkEvent
       provider_(provider),
       kind_(provider->kind_),
       has_card_(kind_ == LinkKind::kRdma && network_->has_cards_),
+      protected_slot_bytes_(has_card_ ? network_->protected_slot_bytes_ : 0),
       local_address_(provider->address_),
       remote_address_(std::move(remote_address)),
       out_(&network_->PathOf(local_address_, remote_address_)),
@@ -44,6 +76,10 @@ FakeLink::FakeLink(FakeProvider* provider, std::string remote_address, LinkEvent
 FakeLink::~FakeLink() {
   for (FakeBuffer* buffer : building_) buffer->Unref();
   for (FakeBuffer* buffer : pending_) buffer->Unref();
+}
+
+uint32_t FakeLink::frame_bytes_max() const {
+  return has_trailer() ? protected_slot_bytes_ - uint32_t{kTagBytes} : Link::frame_bytes_max();
 }
 
 FrameBuffer FakeLink::Allocate(size_t bytes) {
@@ -74,16 +110,17 @@ void FakeLink::Send(FrameBuffer frame, size_t bytes) {
   pending_.push_back(buffer);
   if (!has_card_) return;
   ForgetConfirmedFrames();
-  kept_frames_.push_back({*buffer->bytes()});
+  if (sent_frames() + 1 >= signalled_frames_ + kFramesPerCompletion) ConfirmNextFrame();
+  kept_frames_.push_back({*buffer->bytes(), signalled_frames_ == sent_frames() + 1});
 }
 
 uint64_t FakeLink::confirmed_frames() const {
   const int64_t until_ns = std::min(provider_->clock_->NowNs(), broken_ns_);
   size_t count = 0;
   // The confirmations travel on the opposite path.
-  while (!in_->stalled && count < kept_frames_.size() &&
-         kept_frames_[count].confirmed_ns <= until_ns) {
-    ++count;
+  for (size_t i = 0; !in_->stalled && i < kept_frames_.size(); ++i) {
+    if (kept_frames_[i].confirmed_ns > until_ns) break;
+    if (kept_frames_[i].signalled) count = i + 1;
   }
   return forgotten_frames_ + count;
 }
@@ -100,7 +137,32 @@ CardRemains FakeLink::HandOver() {
   CardRemains remains;
   remains.frames_before = forgotten_frames_;
   for (const KeptFrame& frame : kept_frames_) remains.frames.push_back(frame.bytes);
+  if (!has_trailer()) return remains;
+  remains.protection_bytes = kTagBytes;
+  remains.protect = [number = forgotten_frames_](char* frame, size_t bytes) mutable {
+    return Protect(number++, frame, bytes);
+  };
+  remains.restore = [number = received_frames_](char* frame, uint32_t* bytes) {
+    return Restore((*number)++, frame, bytes);
+  };
+  for (std::string& frame : remains.frames) {
+    frame.append(kTagBytes, '\0');
+    remains.protect(frame.data(), frame.size() - kTagBytes);
+  }
   return remains;
+}
+
+void FakeLink::HoldUp(int64_t until_ns) {
+  last_arrival_ns_ = std::max(last_arrival_ns_, until_ns);
+  held_until_ns_ = std::max(held_until_ns_, until_ns);
+}
+
+void FakeLink::Silence() {
+  HoldUp(network_->now_ns() + kSilenceNs);
+  for (FakeLink* const end : {this, other()}) {
+    if (end == nullptr || std::exchange(end->silent_, true)) continue;
+    end->Schedule(network_->now_ns() + kRetriesNs, EventKind::kFailed, "no response from the peer");
+  }
 }
 
 void FakeLink::GiveUp() {
@@ -357,7 +419,10 @@ void FakeLink::Travel(FakeBuffer* buffer, int64_t begins_ns, int64_t leaves_ns) 
   event.buffer = buffer;
   FakeProvider* provider = event.link->provider_;
   const int64_t arrives_ns = Transmit(leaves_ns, fate.extra_delay_ns);
-  if (has_card_) kept_frames_[number - forgotten_frames_].confirmed_ns = arrives_ns + in_->delay_ns;
+  if (has_card_) {
+    kept_frames_[number - forgotten_frames_].confirmed_ns =
+        std::max(arrives_ns + in_->delay_ns, event.link->held_until_ns_);
+  }
   provider->Schedule(arrives_ns, std::move(event));
 }
 
@@ -374,6 +439,7 @@ void FakeLink::Arrive(FakeBuffer* buffer, FrameFate::Cut cut) {
     if (left != UINT32_MAX) --left;
     if (events_ != nullptr) {
       buffer->Arrive(network_->held_);
+      ++*received_frames_;
       if (network_->faults_ != nullptr) {
         network_->faults_->OnArrival({remote_address_, local_address_, connection_},
                                      buffer->view());

@@ -124,8 +124,12 @@ class FakeNetwork final : public Clock {
     PathOf(from, to).tcp = shape;
   }
   // Delays everything that is sent from now on over the current connections, so that it arrives at
-  // `until_ns` at the earliest, as if TCP had lost a segment. Does not affect later connections.
+  // `until_ns` at the earliest, as if TCP had lost a segment. That includes the confirmations of a
+  // card. Does not affect later connections.
   void HoldUp(const std::string& from, const std::string& to, int64_t until_ns);
+  // Loses everything that is sent from now on over the current RDMA connections, without a notice.
+  // Both cards give up after 500 ms.
+  void Silence(const std::string& from, const std::string& to);
   // Stops the transmission of written frames, or resumes it. Stalled links are not writable.
   void Stall(const std::string& from, const std::string& to, bool stalled);
   // Makes connections fail that send a frame of more than `bytes` bytes, as over RDMA if the path
@@ -153,11 +157,24 @@ class FakeNetwork final : public Clock {
   // Sets whether later RDMA links have a Card. The default is true. Without it, nodes behave as
   // towards a peer without the feature CARRY_OVER.
   void set_has_cards(bool has_cards) { has_cards_ = has_cards; }
+  // Makes later links with a Card protect their frames, which must fit into slots of `slot_bytes`.
+  // Only frames that are carried over look different.
+  void ProtectCards(uint32_t slot_bytes) { protected_slot_bytes_ = slot_bytes; }
+  // Sets whether a node that is behind reads a part of a frame from each link with a due event. The
+  // default is true.
+  void set_reads_parts(bool reads_parts) { reads_parts_ = reads_parts; }
   // Sets whether a proxy acknowledges all packets, so that TCP reports no delay or loss.
   void set_proxied(bool proxied) { proxied_ = proxied; }
   bool proxied() const { return proxied_; }
   // Sets whether dialing `to` fails.
   void RefuseDials(const std::string& to, bool refuse);
+
+  // Returns the state of the best established connection that `from` has to `to`.
+  enum class Health : uint8_t { kNone, kSilent, kWorks };
+  Health HealthOf(const std::string& from, const std::string& to) const;
+  // Returns the other end of `link`, or nullptr if that is closed or the connection has failed.
+  // REQUIRES: a FakeProvider has made `link`.
+  static const Link* OtherEndOf(const Link* link);
 
   // The number of received buffers that are still referenced, and their size in bytes.
   size_t buffers_held() const { return held_->buffers.load(); }
@@ -203,6 +220,8 @@ class FakeNetwork final : public Clock {
   bool resumable_ = true;
   bool has_cards_ = true;
   bool proxied_ = false;
+  bool reads_parts_ = true;
+  uint32_t protected_slot_bytes_ = 0;  // 0 if frames are not protected.
   FakeFaults* faults_ = nullptr;
   std::map<std::pair<std::string, std::string>, Path> paths_;
   std::map<std::string, bool> refused_dials_;

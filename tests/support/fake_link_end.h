@@ -57,6 +57,8 @@ class FakeLink final : public Link, public Card, public std::enable_shared_from_
   LinkKind kind() const override { return kind_; }
   const std::string& remote_address() const override { return remote_address_; }
   int64_t earlier_attempts_ns() const override { return out_->earlier_attempts_ns; }
+  uint32_t frame_bytes_max() const override;
+  bool has_trailer() const override { return protected_slot_bytes_ != 0; }
   bool writable() const override { return up_ && !writing_ && !out_->stalled; }
   void set_unsent_bytes_max(size_t bytes) override { unsent_bytes_max_ = bytes; }
   FrameBuffer Allocate(size_t bytes) override;
@@ -75,10 +77,11 @@ class FakeLink final : public Link, public Card, public std::enable_shared_from_
   void Close() override;
   Card* card() override { return has_card_ ? this : nullptr; }
 
-  // Implements Card. Each frame is confirmed one delay after its arrival, unless the connection has
-  // failed by then. The other end can lose it nevertheless, if it is behind when that happens.
+  // Implements Card. As on a real link, only every 32nd frame has a completion, and each one for
+  // which it was requested. It takes one delay after the arrival, unless the connection has failed
+  // by then. The other end can lose the frame nevertheless, if it is behind when that happens.
   bool confirms_promptly() const override { return true; }
-  uint64_t ConfirmNextFrame() override { return forgotten_frames_ + kept_frames_.size() + 1; }
+  uint64_t ConfirmNextFrame() override { return signalled_frames_ = sent_frames() + 1; }
   uint64_t confirmed_frames() const override;
   bool HasNews() override { return false; }
   CardRemains HandOver() override;
@@ -120,7 +123,9 @@ class FakeLink final : public Link, public Card, public std::enable_shared_from_
     if (std::exchange(read_ns_, now_ns) != now_ns) ArrivePart();
   }
   // Delays what is sent from now on, so that it arrives at `until_ns` at the earliest.
-  void HoldUp(int64_t until_ns) { last_arrival_ns_ = std::max(last_arrival_ns_, until_ns); }
+  void HoldUp(int64_t until_ns);
+  // Loses what is sent from now on, and makes both ends fail when their cards give up.
+  void Silence();
   // Handles the start of a time in which packets are dropped. Those in flight arrive, but stay
   // unacknowledged.
   void LoseAcknowledgements();
@@ -137,6 +142,9 @@ class FakeLink final : public Link, public Card, public std::enable_shared_from_
   void Down(absl::string_view text, bool refused = false);
 
   FakeLink* other() const { return other_.lock().get(); }
+  bool connected() const { return connection_ != 0; }
+  bool broken() const { return broken_; }
+  bool silent() const { return silent_; }
   bool over() const { return over_; }
   const std::string& local_address() const { return local_address_; }
 
@@ -154,9 +162,11 @@ class FakeLink final : public Link, public Card, public std::enable_shared_from_
   // A frame that the card may have to hand over.
   struct KeptFrame {
     std::string bytes;
+    bool signalled = false;  // True if its completion confirms it, and all frames before it.
     int64_t confirmed_ns = kNever;
   };
 
+  uint64_t sent_frames() const { return forgotten_frames_ + kept_frames_.size(); }
   void ForgetConfirmedFrames();
   // Completes the first frame of gathered_, and releases its Hold.
   void ReadSegments();
@@ -179,6 +189,7 @@ class FakeLink final : public Link, public Card, public std::enable_shared_from_
   FakeProvider* const provider_;
   const LinkKind kind_;
   const bool has_card_;
+  const uint32_t protected_slot_bytes_;  // 0 if frames are not protected.
   const std::string local_address_;
   const std::string remote_address_;
   FakeNetwork::Path* const out_;
@@ -193,7 +204,9 @@ class FakeLink final : public Link, public Card, public std::enable_shared_from_
   bool broken_ = false;     // The connection has failed. The user may not have been notified yet.
   bool late_ = false;       // Frames in flight are delivered although the connection has failed.
   bool over_ = false;       // The link is closed; the user must not use it any more.
+  bool silent_ = false;     // One of the two directions loses everything.
   int64_t last_arrival_ns_ = 0;
+  int64_t held_until_ns_ = 0;  // No confirmation of this end's card arrives earlier.
   // From when until when the other machine acknowledges nothing, because a packet is delayed.
   int64_t stuck_since_ns_ = 0;
   int64_t stuck_until_ns_ = 0;
@@ -206,6 +219,9 @@ class FakeLink final : public Link, public Card, public std::enable_shared_from_
   std::deque<KeptFrame> kept_frames_;
   uint64_t forgotten_frames_ = 0;  // Those before kept_frames_.
   uint64_t travelled_frames_ = 0;
+  uint64_t signalled_frames_ = 0;  // Those up to the last one with a completion.
+  // The link that continues this one counts on.
+  const std::shared_ptr<uint64_t> received_frames_ = std::make_shared<uint64_t>(0);
   int64_t broken_ns_ = kNever;
   bool may_hand_over_ = false;    // True during OnLinkDown of a link with a card.
   std::unique_ptr<FakeTcp> tcp_;  // nullptr without FakeNetwork::SetTcp.

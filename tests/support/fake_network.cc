@@ -53,6 +53,30 @@ void FakeNetwork::HoldUp(const std::string& from, const std::string& to, int64_t
   }
 }
 
+void FakeNetwork::Silence(const std::string& from, const std::string& to) {
+  FakeProvider* provider = FindProvider(from);
+  if (provider == nullptr) return;
+  for (const auto& link : provider->links_) {
+    if (link->remote_address() == to && link->connected()) link->Silence();
+  }
+}
+
+FakeNetwork::Health FakeNetwork::HealthOf(const std::string& from, const std::string& to) const {
+  Health health = Health::kNone;
+  const FakeProvider* provider = FindProvider(from);
+  if (provider == nullptr) return health;
+  for (const auto& link : provider->links_) {
+    if (link->remote_address() != to || !link->connected() || link->broken()) continue;
+    health = std::max(health, link->silent() ? Health::kSilent : Health::kWorks);
+  }
+  return health;
+}
+
+const Link* FakeNetwork::OtherEndOf(const Link* link) {
+  const auto* const end = static_cast<const FakeLink*>(link);
+  return end->broken() || end->other() == nullptr || end->other()->over() ? nullptr : end->other();
+}
+
 void FakeNetwork::Stall(const std::string& from, const std::string& to, bool stalled) {
   PathOf(from, to).stalled = stalled;
   FakeProvider* provider = FindProvider(from);
@@ -215,7 +239,7 @@ uint32_t FakeProvider::TakeNext() {
   const int64_t now_ns = network_->now_ns();
   if (due_.front().at_ns < now_ns) {
     for (const Due& due : due_) {
-      if (due.at_ns < now_ns) slots_[due.slot].link->ReadPart(now_ns);
+      if (due.at_ns < now_ns && network_->reads_parts_) slots_[due.slot].link->ReadPart(now_ns);
     }
     const auto turn_of = [this](const Due& due) {
       const FakeLink* const link = slots_[due.slot].link.get();

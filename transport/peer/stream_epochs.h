@@ -118,6 +118,7 @@ class StreamEpochs {
   ReceiveStream& receive() { return receive_; }
   const ReceiveStream& receive() const { return receive_; }
   Session* sending() const { return send_.current().link; }
+  uint32_t fence_sent() const { return fence_sent_; }
   bool complete() const { return !send_.closed() && !receive_.fenced(); }
 
  private:

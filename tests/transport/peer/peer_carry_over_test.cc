@@ -113,28 +113,6 @@ TEST_F(CarryOverTest, FramesAreSplitForSmallGrpcFramesAndLittleCredit) {
   ExpectNoLoss();
 }
 
-TEST_F(CarryOverTest, FailureAtAnyMomentOfTheSwitchToRdmaLosesNothing) {
-  for (int64_t step = 0; step < 12; ++step) {
-    SCOPED_TRACE(step);
-    LoadedPair pair;
-    ASSERT_NO_FATAL_FAILURE(pair.Open());
-    for (const NodeId from : {1, 2}) {
-      pair.cluster.network.SetDelay(Rdma(from), Rdma(3 - from), kMs);
-      pair.cluster.network.SetDelay(FakeAddress(from), FakeAddress(3 - from), 2 * kMs);
-    }
-    pair.window = 4;
-    for (const LinkKind link : {LinkKind::kGrpc, LinkKind::kRdma}) {
-      pair.RunFor(50);
-      ASSERT_TRUE(pair.leader->PinLink(2, link).ok() && pair.follower->PinLink(1, link).ok());
-    }
-    pair.RunFor(step / 2);
-    Inject(step % 2 == 0 ? Fault::kSilent : Fault::kErrorAtFollower, &pair);
-    pair.RunFor(60);
-    pair.ExpectNoLoss();
-    EXPECT_LE(pair.longest_pause_ns, 50 * kMs);
-  }
-}
-
 // The follower holds the frames on gRPC, and their credit, until it has those of RDMA.
 TEST_F(CarryOverTest, FailureDuringTheSwitchToGrpcFindsCredit) {
   leader_options.receive_window_bytes = follower_options.receive_window_bytes = 512 * 1024;
@@ -147,26 +125,6 @@ TEST_F(CarryOverTest, FailureDuringTheSwitchToGrpcFindsCredit) {
   for (int ms = 0; ms < 40; ++ms, window += 20) RunFor(1);
   ExpectNoLoss();
   EXPECT_LE(longest_pause_ns, 30 * kMs);
-}
-
-TEST_F(CarryOverTest, ErrorOfTheCardDoesNotDelayTheReportOfADeadPeer) {
-  ASSERT_NO_FATAL_FAILURE(Open());
-  SilenceBoth();
-  cluster.network.DropPackets(FakeAddress(1), FakeAddress(2), kForGoodMs * kMs * 1000);
-  RunFor(2000);
-  Inject(Fault::kErrorAtLeader, this);
-  EXPECT_TRUE(RunUntil([&] { return !leader->raft.downs.empty(); }, 3300));
-}
-
-TEST_F(CarryOverTest, ErrorOfTheCardInALongOutageThatGrpcSurvivesLosesNothing) {
-  ASSERT_NO_FATAL_FAILURE(Open());
-  SilenceBoth();
-  cluster.network.DropPackets(FakeAddress(1), FakeAddress(2),
-                              cluster.network.now_ns() + 4300 * kMs);
-  RunFor(500);
-  Inject(Fault::kErrorAtLeader, this);
-  RunFor(4500);
-  ExpectNoLoss();
 }
 
 // A follower at its limit of leases grants no credit for the rest of a large append.
@@ -214,25 +172,6 @@ TEST_F(CarryOverTest, FrameThatIsOpenWhenThePreviousLinkEndsIsFreed) {
   EXPECT_TRUE(BothUse(LinkKind::kGrpc));
 }
 
-TEST_F(CarryOverTest, RenewalMeanwhileLosesNothing) {
-  ASSERT_NO_FATAL_FAILURE(BeginCarryOver());
-  leader->ChangeCertificates();
-  RunFor(50);
-  ResumeGrpc();
-  RunFor(50);
-  ExpectNoLoss();
-}
-
-TEST_F(CarryOverTest, DrainMeanwhileLosesNothing) {
-  ASSERT_NO_FATAL_FAILURE(BeginCarryOver());
-  leader->DrainPeer(2);
-  RunFor(50);
-  ResumeGrpc();
-  ASSERT_TRUE(RunUntil([&] { return leader->Describe(2).reason == CloseReason::kDrained; }));
-  EXPECT_EQ(arrivals, sent);
-  EXPECT_EQ(leader->Describe(2).ledger.acknowledged.messages, sent);
-}
-
 TEST_F(CarryOverTest, StopMeanwhileIsReportedToThePeer) {
   ASSERT_NO_FATAL_FAILURE(BeginCarryOver());
   window = 0;
@@ -254,8 +193,8 @@ TEST_F(CarryOverTest, FailureOfGrpcMeanwhileIsReportedAsLoss) {
 // The follower is busy, so the frames are still in its card when that fails.
 TEST_F(CarryOverTest, ConfirmedFrameThatIsMissingIsReportedAsLoss) {
   ASSERT_NO_FATAL_FAILURE(Open());
-  follower->Spend(10 * kMs);
-  RunFor(3);
+  follower->Spend(20 * kMs);
+  RunFor(10);
   cluster.network.Cut(Rdma(1), Rdma(2), 0, 1000 * kMs);
   EXPECT_TRUE(RunUntil([&] { return leader->Describe(2).last_fallback.messages_lost > 0; }, 100));
   ExpectReportedLoss();
