@@ -24,5 +24,9 @@ TEST(SchedulesTest, FailureOfRdmaDuringASwitchLosesNothing) {
   ExpectSequencePasses("encrypted", {"pin1", "silent"}, 6);
 }
 
+TEST(SchedulesTest, FallbackToFollowerAtItsLimitOfLeasesKeepsHeartbeatsGoing) {
+  ExpectSequencePasses("tight", {"leases", "error2"}, 130);
+}
+
 }  // namespace
 }  // namespace hawser
