@@ -28,5 +28,13 @@ TEST(SchedulesTest, FallbackToFollowerAtItsLimitOfLeasesKeepsHeartbeatsGoing) {
   ExpectSequencePasses("tight", {"leases", "error2"}, 130);
 }
 
+TEST(SchedulesTest, SilentCardIsLeftInTimeDuringARenewal) {
+  ExpectSequencePasses("plain", {"renew1", "lag1", "silent"}, 4);
+}
+
+TEST(SchedulesTest, FailureOfRdmaInItsHandshakeIsNoProtocolError) {
+  ExpectSequencePasses("pinned", {"error1", "long"}, 4);
+}
+
 }  // namespace
 }  // namespace hawser

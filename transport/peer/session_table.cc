@@ -97,9 +97,9 @@ Session* SessionTable::FindAskedFor(const Session* session) const {
 void SessionTable::CloseOvertakenBy(const Session* newer) {
   for (size_t i = 0; sessions_[i].get() != newer; ++i) {
     Session* const older = sessions_[i].get();
-    if (older->state() == SessionState::kDeciding && older->node() == newer->node() &&
-        older->kind() == newer->kind() &&
-        older->remote_hello().incarnation == newer->remote_hello().incarnation) {
+    if (older->state() != SessionState::kDeciding || older->node() != newer->node()) continue;
+    if (older->kind() == newer->kind() ||
+        older->remote_hello().incarnation != newer->remote_hello().incarnation) {
       older->Close(CloseReason::kReplaced, "a newer link replaces it");
     }
   }

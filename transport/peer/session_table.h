@@ -46,7 +46,7 @@ class SessionTable {
   bool MayOfferHistory(NodeId node) const;
   // Returns the uncommitted link that the HELLO of `session` asks to resume, or nullptr.
   Session* FindAskedFor(const Session* session) const;
-  // Closes the uncommitted links of the same kind that the same process has dialed before `newer`.
+  // Closes the uncommitted links before `newer` that have its kind, or are of another process.
   // A first frame that was delayed would make one of them replace `newer`.
   void CloseOvertakenBy(const Session* newer);
 
