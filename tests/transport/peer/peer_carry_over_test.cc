@@ -172,6 +172,19 @@ TEST_F(CarryOverTest, FrameThatIsOpenWhenThePreviousLinkEndsIsFreed) {
   EXPECT_TRUE(BothUse(LinkKind::kGrpc));
 }
 
+// With fast_election, another thread sends the keepalives of an application that polls late.
+TEST_F(CarryOverTest, FailureWhileTheFollowerPollsLateLosesNothing) {
+  ASSERT_NO_FATAL_FAILURE(Open());
+  cluster.Forget(follower);
+  Inject(Fault::kErrorAtLeader, this);
+  for (int i = 0; i < 42; ++i) {
+    follower->core().FindPeer(1)->SendSignsOfLife();
+    RunFor(100);
+  }
+  cluster.Drive(follower);
+  ExpectNoLoss();
+}
+
 TEST_F(CarryOverTest, StopMeanwhileIsReportedToThePeer) {
   ASSERT_NO_FATAL_FAILURE(BeginCarryOver());
   window = 0;
