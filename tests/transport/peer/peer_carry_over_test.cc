@@ -149,6 +149,36 @@ TEST_F(CarryOverTest, NoNewLinkIsMadeWhileOneIsCarried) {
   EXPECT_TRUE(RunUntil([&] { return BothUse(LinkKind::kRdma); }));
 }
 
+TEST_F(CarryOverTest, StalledFollowerLosesNothingInAnyNumberOfFallbacks) {
+  for (Options* const options : {&leader_options, &follower_options}) {
+    options->leased_bytes_max = 1 << 20;
+    options->receive_window_bytes = 512 << 10;
+    options->rdma_receive_slots = 128;
+    options->tuning.rdma_retry_ms_max = options->tuning.rdma_quarantine_ms = 100;
+  }
+  ASSERT_NO_FATAL_FAILURE(Open());
+  std::vector<Lease> kept;
+  const auto respond = follower->raft.on_message;
+  follower->raft.on_message = [&](NodeId from, GroupId, const MessageView& message, Lease* lease) {
+    if (window != 0) kept.push_back(std::move(*lease));
+    respond(from, 0, message, lease);
+  };
+  entry_bytes = 7000;
+  window = 300;
+  RunFor(100);
+  for (int i = 0; i < 30; ++i) {
+    SilenceBoth();
+    RunFor(800);
+    EXPECT_LE(follower->Describe(1).leased_bytes, 3u << 20);
+  }
+  EXPECT_GE(leader->Describe(2).fallbacks, 3u);
+  kept.clear();
+  ExpectNoLoss();
+  EXPECT_TRUE(RunUntil([&] { return BothUse(LinkKind::kRdma); }));
+  RunFor(300);
+  EXPECT_GT(leader->Describe(2).credit_units_left, 100u);
+}
+
 TEST_F(CarryOverTest, FrameThatIsOpenWhenThePreviousLinkEndsIsFreed) {
   window = 0;
   ASSERT_NO_FATAL_FAILURE(Open());
