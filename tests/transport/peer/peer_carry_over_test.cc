@@ -290,6 +290,18 @@ TEST_F(CarryOverTest, PausesOfTwelveMillisecondsCauseNoFallback) {
   ExpectNoFallback();
 }
 
+TEST_F(CarryOverTest, FalseAlarmsEveryTwoSecondsKeepTheDelayShort) {
+  ASSERT_NO_FATAL_FAILURE(Open());
+  for (uint64_t alarms = 1; alarms <= 8; ++alarms) {
+    SilenceBoth(40);
+    RunFor(200);
+    ASSERT_EQ(leader->Describe(2).fallbacks, alarms);
+    ASSERT_TRUE(BothUse(LinkKind::kRdma));
+    RunFor(1800);
+  }
+  ExpectNoLoss();
+}
+
 TEST_F(CarryOverTest, LongPathAndDeepQueueCauseNoFallback) {
   cluster.network.SetBandwidth(Rdma(1), Rdma(2), 12500000);
   cluster.network.SetBuffered(Rdma(1), Rdma(2), true);
