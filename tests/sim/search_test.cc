@@ -4,6 +4,8 @@
 
 #include <gtest/gtest.h>
 
+#include "tests/support/program_seed.h"
+
 namespace hawser {
 namespace {
 
@@ -13,6 +15,16 @@ TEST(SearchTest, EachEventAfterEachTurnPasses) {
     EXPECT_TRUE(result.failure.empty()) << result.failure;
     EXPECT_GT(result.schedules, 500u) << setup.name;
   }
+}
+
+TEST(SearchTest, FixedCombinationsPass) {
+  const SearchResult result = SearchCombinations(/*first_seed=*/1, /*seeds=*/3000);
+  EXPECT_TRUE(result.failure.empty()) << result.failure;
+}
+
+TEST(SearchTest, CombinationsOfProgramPass) {
+  const SearchResult result = SearchCombinations(ProgramSeed(), /*seeds=*/300);
+  EXPECT_TRUE(result.failure.empty()) << result.failure;
 }
 
 }  // namespace
