@@ -58,12 +58,14 @@ int main(int argc, char** argv) {
     return Print("combinations",
                  hawser::SearchCombinations(absl::GetFlag(FLAGS_first_seed), seeds));
   }
-  const std::vector<std::string> events = absl::GetFlag(FLAGS_events);
+  std::vector<hawser::SearchStep> steps;
+  for (const std::string& event : absl::GetFlag(FLAGS_events)) {
+    steps.push_back({event, steps.empty() ? SIZE_MAX : absl::GetFlag(FLAGS_distance)});
+  }
+  if (steps.empty()) steps.emplace_back();
   int status = 0;
   for (const hawser::SearchSetup& setup : hawser::SearchSetups()) {
-    status |= Print(setup.name, events.empty() ? hawser::SearchSingleEvents(setup)
-                                               : hawser::SearchSequence(
-                                                     setup, events, absl::GetFlag(FLAGS_distance)));
+    status |= Print(setup.name, hawser::SearchSequence(setup, steps));
   }
   return status;
 }

@@ -2,8 +2,6 @@
 
 #include <gtest/gtest.h>
 
-#include <cstddef>
-#include <string>
 #include <vector>
 
 #include "tests/sim/search.h"
@@ -11,29 +9,34 @@
 namespace hawser {
 namespace {
 
-// Expects that `events` break no promise, wherever they follow each other within `distance` turns.
-void ExpectSequencePasses(const char* setup, const std::vector<std::string>& events,
-                          size_t distance) {
-  const SearchResult result =
-      SearchSequence(*Schedule::Parse(setup).value().setup, events, distance);
+void ExpectSequencePasses(const char* setup, const std::vector<SearchStep>& steps) {
+  const SearchResult result = SearchSequence(*Schedule::Parse(setup).value().setup, steps);
   EXPECT_TRUE(result.failure.empty()) << result.failure;
-  EXPECT_GT(result.schedules, 50u);
+  EXPECT_GT(result.schedules, 100u);
 }
 
 TEST(SchedulesTest, FailureOfRdmaDuringASwitchLosesNothing) {
-  ExpectSequencePasses("encrypted", {"pin1", "silent"}, 6);
+  ExpectSequencePasses("encrypted", {{"pin1"}, {"silent", 6}});
 }
 
 TEST(SchedulesTest, FallbackToFollowerAtItsLimitOfLeasesKeepsHeartbeatsGoing) {
-  ExpectSequencePasses("tight", {"leases", "error2"}, 130);
+  ExpectSequencePasses("tight", {{"leases", 20}, {"error2", 130}});
+}
+
+TEST(SchedulesTest, DelayedHandshakeOfAStoppedProcessDoesNotHarmItsSuccessor) {
+  ExpectSequencePasses("plain", {{"lag1"}, {"stop1", 4}});
 }
 
 TEST(SchedulesTest, SilentCardIsLeftInTimeDuringARenewal) {
-  ExpectSequencePasses("plain", {"renew1", "lag1", "silent"}, 4);
+  ExpectSequencePasses("plain", {{"renew1"}, {"lag1", 4}, {"silent", 4}});
+}
+
+TEST(SchedulesTest, RenewalDuringAnOutageWaitsForTheResumption) {
+  ExpectSequencePasses("tight", {{"long", 25}, {"renew1", 1}, {"lag1", 30}});
 }
 
 TEST(SchedulesTest, FailureOfRdmaInItsHandshakeIsNoProtocolError) {
-  ExpectSequencePasses("pinned", {"error1", "long"}, 4);
+  ExpectSequencePasses("pinned", {{"error1"}, {"long", 4}});
 }
 
 }  // namespace

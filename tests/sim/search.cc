@@ -97,18 +97,19 @@ SearchResult Search(const SearchWork& work) {
                        shortest.Text())};
 }
 
-// Runs `schedule`, and all its continuations with `events`. An empty name stands for any event.
-void PlaceInOrder(const Schedule& schedule, absl::Span<const std::string> events,
-                  size_t distance_max, SearchProgress* progress) {
+// Runs `schedule`, and all its continuations with `steps`.
+void PlaceInOrder(const Schedule& schedule, absl::Span<const SearchStep> steps,
+                  SearchProgress* progress) {
+  if (steps.empty()) return progress->Run(schedule, nullptr);
   std::vector<SearchPoint> points;
-  progress->Run(schedule, events.empty() ? nullptr : &points);
-  if (!schedule.placements.empty()) points.resize(std::min(points.size(), distance_max));
+  progress->Run(schedule, &points);
+  points.resize(std::min(points.size(), steps[0].turns));
   for (const SearchPoint& point : points) {
     for (const SearchEvent* const event : point.events) {
-      if (!events[0].empty() && event->name != events[0]) continue;
+      if (!steps[0].event.empty() && event->name != steps[0].event) continue;
       Schedule longer = schedule;
       longer.placements.push_back({point.turn, event});
-      PlaceInOrder(longer, events.subspan(1), distance_max, progress);
+      PlaceInOrder(longer, steps.subspan(1), progress);
     }
   }
 }
@@ -134,14 +135,11 @@ void RunCombination(uint64_t seed, SearchProgress* progress) {
 }  // namespace
 
 SearchResult SearchSingleEvents(const SearchSetup& setup) {
-  return SearchSequence(setup, {""}, /*distance_max=*/0);
+  return SearchSequence(setup, {SearchStep()});
 }
 
-SearchResult SearchSequence(const SearchSetup& setup, absl::Span<const std::string> events,
-                            size_t distance_max) {
-  return Search([&](SearchProgress* progress) {
-    PlaceInOrder({&setup, {}}, events, distance_max, progress);
-  });
+SearchResult SearchSequence(const SearchSetup& setup, absl::Span<const SearchStep> steps) {
+  return Search([&](SearchProgress* progress) { PlaceInOrder({&setup, {}}, steps, progress); });
 }
 
 SearchResult SearchCombinations(uint64_t first_seed, uint64_t seeds) {

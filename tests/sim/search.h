@@ -25,10 +25,13 @@ struct SearchResult {
 // Places each event after each turn that has moved a frame.
 SearchResult SearchSingleEvents(const SearchSetup& setup);
 
-// Places `events`, in this order, after all combinations of turns that are at most `distance_max`
-// such turns apart. The first event can follow any turn.
-SearchResult SearchSequence(const SearchSetup& setup, absl::Span<const std::string> events,
-                            size_t distance_max);
+struct SearchStep {
+  std::string event;        // The name of an event, or "" for each event.
+  size_t turns = SIZE_MAX;  // At most so many of these turns lie between the step before and this.
+};
+
+// Places the events of `steps`, in this order, after all combinations of such turns.
+SearchResult SearchSequence(const SearchSetup& setup, absl::Span<const SearchStep> steps);
 
 // Runs one combination of up to five events for each seed, and all its beginnings.
 SearchResult SearchCombinations(uint64_t first_seed, uint64_t seeds);

@@ -35,7 +35,8 @@ bool SearchWorld::IsPossible(const SearchEvent& event) {
     case EventKind::kLateRdma:
       return rdma_health() == FakeNetwork::Health::kWorks;
     case EventKind::kError:
-      return rdma_health() != FakeNetwork::Health::kNone;
+      // A node that is ahead has seen confirmations that the error would have prevented.
+      return rdma_health() != FakeNetwork::Health::kNone && !follower().is_ahead();
     case EventKind::kGap:
     case EventKind::kOutage:
       return now_ns() >= tcp_drops_until_ns_;
@@ -167,6 +168,8 @@ void SearchWorld::DropTcpPackets(int64_t ms) {
     promises_.ExcuseLosses();
     unclean_until_ns_ = now_ns() + (ms + 100) * kMs;
   }
+  // TCP still backs off from the last time.
+  if (now_ns() < tcp_drops_until_ns_ + 1000 * kMs) promises_.ExcuseDelay(600 * kMs);
   tcp_drops_until_ns_ = now_ns() + ms * kMs;
   network_.DropPackets(FakeAddress(1), FakeAddress(2), tcp_drops_until_ns_);
   shared_.After((ms + 1) * kMs, [this] { leader().SendAppend(0, 100); });

@@ -191,6 +191,7 @@ void SearchMember::OnMessage(NodeId, GroupId, const MessageView& message, Lease 
   if (slow_messages_ > 0) {
     --slow_messages_;
     node_->Spend(10 * kMs);
+    ahead_until_ns_ = node_->clock().NowNs();
   }
   if (keeps_leases_) leases_.push_back(std::move(lease));
   if (append) SendUrgent(MessageType::kAppResp);

@@ -86,6 +86,8 @@ class SearchMember final : public RaftHandler {
   const Peer* peer() const { return node_ == nullptr ? nullptr : node_->core().FindPeer(other()); }
   bool has_peer() const { return has_peer_; }
   bool up() const { return up_; }
+  // Returns true if a slow handler has let the node run ahead of the network's time.
+  bool is_ahead() const { return shared_->now_ns() < ahead_until_ns_; }
   int account() const { return account_; }
   // Returns the number of received calls whose content is incomplete.
   int awaited_contents() const { return awaited_contents_; }
@@ -119,6 +121,7 @@ class SearchMember final : public RaftHandler {
   bool has_peer_ = false;
   bool up_ = false;
   int slow_messages_ = 0;
+  int64_t ahead_until_ns_ = 0;
   int awaited_contents_ = 0;
   bool keeps_leases_ = false;
   std::vector<Lease> leases_;

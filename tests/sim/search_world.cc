@@ -67,7 +67,7 @@ std::string SearchWorld::Run(std::vector<SearchPoint>* points) {
   points_ = points;
   const auto has_recovered = [this] {
     return injected_ == schedule_.placements.size() && shared_.timers.empty() &&
-           IsSettledOn(LinkKind::kRdma);
+           !follower().is_ahead() && IsSettledOn(LinkKind::kRdma);
   };
   RunUntil(has_recovered, kRecoveryMs, "the stream has not returned to RDMA");
   points_ = nullptr;
