@@ -44,7 +44,9 @@
  * such a write when it has waited for 6 s. The server leaves if it lacks descriptors for a minute.
  *
  * If raft_uv has failed to close a segment and would load it at wrong indexes, raft_init changes no
- * file and returns RAFT_CORRUPT. Such a server must join again with an empty directory.
+ * file and returns RAFT_CORRUPT. Keep its directory, remove the server from the configuration, and
+ * add it again with an empty directory. The leader of libraft 0.22 would otherwise rely on the old
+ * log.
  *
  * Snapshots. The leader and the follower each hold a snapshot in memory once, in addition to what
  * raft_uv needs to compress it. A transfer ends only if it makes no progress for libraft's

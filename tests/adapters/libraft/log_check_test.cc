@@ -1,5 +1,7 @@
 // Lets raft_uv fail to close segments, and starts servers from sound and damaged directories.
 
+#include "adapters/libraft/log_check.h"
+
 #include <atomic>
 #include <chrono>
 #include <filesystem>
@@ -61,7 +63,7 @@ bool IsRefused(const std::string& directory) {
   if (status == 0) return false;
   EXPECT_EQ(status, RAFT_CORRUPT);
   EXPECT_TRUE(absl::StrContains(error, "was left open")) << error;
-  EXPECT_TRUE(absl::EndsWith(error, "join again with an empty directory"));
+  EXPECT_TRUE(absl::StrContains(error, "remove the server from the configuration"));
   EXPECT_TRUE(FilesIn(directory) == before);
   return true;
 }
@@ -233,6 +235,18 @@ TEST_F(DirectoryCheckTest, MarkCountsInACopyWithoutLinks) {
   Open(1);
   Write("mark-1-5", 0, directory_.Read("open-1"));
   EXPECT_TRUE(IsRefused());
+}
+
+TEST_F(DirectoryCheckTest, FileOfTheProgramIsNoMark) {
+  Closed(1, 10);
+  Open(1);
+  const char* const names[] = {"mark-sweep.json", "mark-1", "mark-1-5.old", "mark-2027-01"};
+  for (const char* name : names) Write(name, 0, directory_.Read("open-1"));
+  EXPECT_FALSE(IsRefused());
+  Write("mark-1-5", 0, "of an earlier segment");
+  ASSERT_TRUE(RemoveUnloadedFiles(directory_.Path(""), 1).ok());
+  for (const char* name : names) EXPECT_TRUE(fs::exists(directory_.Path(name))) << name;
+  EXPECT_FALSE(fs::exists(directory_.Path("mark-1-5")));
 }
 
 TEST_F(DirectoryCheckTest, UnreadableMarkIsAnError) {
