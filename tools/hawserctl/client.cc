@@ -69,6 +69,10 @@ absl::StatusOr<std::shared_ptr<grpc::ChannelCredentials>> Credentials(
   for (int i = 0; i < 3; ++i) {
     absl::StatusOr<std::string> text = ReadWholeFile(*needed[i]);
     if (!text.ok()) return text.status();
+    // gRPC would abort.
+    if (TextIn(*text).empty()) {
+      return absl::InvalidArgumentError(absl::StrCat(*needed[i], " is empty"));
+    }
     pem[i] = *std::move(text);
   }
   const absl::Status checked = CheckClientCertificate({pem[1], pem[2], pem[0]});

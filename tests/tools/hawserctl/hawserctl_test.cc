@@ -343,6 +343,9 @@ TEST_F(HawserctlTest, InvalidCommandLineIsRefused) {
   Expect(Run("streams --token_file=/etc"), 2, "cannot read /etc: Is a directory");
   Expect(Run("streams --tls_ca_file=/nowhere"), 2, "TLS needs");
   Expect(Run("streams --token_file=/dev/null"), 2, "/dev/null is empty");
+  Expect(Run("health --tls_ca_file=/bin/sh --tls_certificate_file=/bin/sh --tls_key_file=/dev/null "
+             "--tls_server_name=x"),
+         2, "/dev/null is empty");
   Expect(Run("health --addres=1"), 2, "Unknown command line flag 'addres'");
   Expect(Run("top --updates=x"), 2, "Illegal value 'x'");
   Expect(RunAt("--address=http://localhost health"), 2, "not of the form HOST:PORT");

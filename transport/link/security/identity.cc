@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
+#include "transport/wire/clean_text.h"
 
 namespace hawser {
 namespace {
@@ -48,8 +49,8 @@ absl::StatusOr<NodeId> NodeOf(const Options& options, const CertificateNames& na
     if (!absl::ConsumePrefix(&rest, absl::StrCat(kScheme, options.cluster_id, "/"))) continue;
     nodes.push_back(ParseNode(rest));
     if (nodes.back() == 0) {
-      return absl::UnauthenticatedError(
-          absl::StrCat("the certificate has the URI \"", uri, "\", which has no valid node id"));
+      return absl::UnauthenticatedError(absl::StrCat(
+          "the certificate has the URI \"", CleanText(uri), "\", which has no valid node id"));
     }
   }
   const auto has = [&names](const std::string& name) {
@@ -62,8 +63,8 @@ absl::StatusOr<NodeId> NodeOf(const Options& options, const CertificateNames& na
   if (nodes.empty()) {
     return absl::UnauthenticatedError(
         absl::StrCat("the certificate names no node of cluster \"", options.cluster_id,
-                     "\"; it has the URIs [", absl::StrJoin(names.uris, ", "),
-                     "] and the DNS names [", absl::StrJoin(names.dns, ", "), "]"));
+                     "\"; it has the URIs [", CleanText(absl::StrJoin(names.uris, ", ")),
+                     "] and the DNS names [", CleanText(absl::StrJoin(names.dns, ", ")), "]"));
   }
   if (std::count(nodes.begin(), nodes.end(), nodes[0]) != static_cast<ptrdiff_t>(nodes.size())) {
     return absl::UnauthenticatedError(

@@ -68,6 +68,14 @@ TEST(IdentityTest, CertificateOfTwoNodesIsRefused) {
   EXPECT_EQ(*NodeOf(rule, Uris({"hawser://orders/7", "hawser://orders/7"})), 7u);
 }
 
+TEST(IdentityTest, ErrorHasNoControlCharacterOfTheCertificate) {
+  const Options rule = Rule("orders", {});
+  for (const CertificateNames& names :
+       {Uris({"x\x1b[31m"}), Uris({"hawser://orders/\x1b[31m"}), {{}, {"x\x1b[31m"}}}) {
+    EXPECT_NE(ErrorOf(rule, names).find("?[31m"), std::string::npos);
+  }
+}
+
 TEST(IdentityTest, MapIdentifiesNodesByUriOrDnsName) {
   const Options rule = Rule("orders", {{"db-1.example", 1}, {"spiffe://example/db-2", 2}});
   EXPECT_EQ(*NodeOf(rule, {{}, {"db-1.example"}}), 1u);
