@@ -306,6 +306,10 @@ struct PeerStatus {
   // True if the stream should be on RDMA, and uses gRPC. `rdma_text` has the cause. See "When gRPC
   // is a problem" in docs/failover.md.
   bool fallen_back = false;
+  // True if the stream uses gRPC, and `fallen_back` will be set unless it reaches RDMA soon.
+  bool awaits_rdma = false;
+  // True if messages use RDMA, and there has been no working gRPC link to fall back to for 5 s.
+  bool lacks_grpc = false;
 };
 
 // The state of one endpoint. The counters start when the transport is created.

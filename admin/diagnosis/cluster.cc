@@ -299,6 +299,7 @@ NodeReport ReportOf(const StreamList& list) {
   report.set_leads(list.node().leads());
   *report.mutable_application() = list.node().application();
   report.set_alarm(list.node().alarm());
+  report.set_version(list.node().version());
   for (const ListedMember& member : list.node().members()) {
     const Stream* const stream = StreamTo(list, member.node());
     if (stream != nullptr && ShowsState(list.node(), *stream)) continue;

@@ -115,6 +115,9 @@ void FindPeerEvents(const PeerStatus& before, const PeerStatus& after, EventList
   if (after.stalled && !before.stalled) {
     events->Add("stalled", "frames of the peer arrive, but it acknowledges nothing", true);
   }
+  if (after.lacks_grpc && !before.lacks_grpc) {
+    events->Add("no fallback", "RDMA works, but gRPC does not", true);
+  }
   if (after.drain != before.drain && after.drain != DrainState::kNone) {
     events->Add(DrainStateName(after.drain), "by an operator or the application", false);
   }

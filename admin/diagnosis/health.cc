@@ -54,6 +54,10 @@ void AddProblemsOf(const Node& node, const Stream& stream, absl::Time now,
   }
   if (stream.down_ms() >= kDrainForgottenMs) add(Problem::About::kDrain, DrainText(stream));
   if (stream.stalled()) add(Problem::About::kStream, "acknowledges nothing");
+  if (stream.lacks_grpc()) {
+    add(Problem::About::kStream,
+        "has no working gRPC link, so a failure of RDMA would stop the stream");
+  }
   if (stream.fallen_back()) {
     add(Problem::About::kFallback, absl::StrCat("uses gRPC instead of RDMA: ", RdmaCause(stream)));
   }

@@ -33,6 +33,7 @@ struct Problem {
 // - the path to a peer loses so many packets that messages are late
 // - this node leads, and its own disk is slow
 // - a stream should be on RDMA, and uses gRPC
+// - a stream uses RDMA, and has no gRPC link to fall back to
 // - a certificate has expired or expires within a week
 // If the application has set the members, other peers have no problems.
 std::vector<Problem> FindProblems(const StreamList& list, absl::Time now);

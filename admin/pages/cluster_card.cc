@@ -55,10 +55,12 @@ std::string NodeCell(const Member& member, const StreamList& list) {
   const std::string page = own ? "" : PageOf(member, list);
   std::string name = absl::StrCat("Node ", EscapeHtml(NameOf(member)));
   if (!page.empty()) name = absl::StrCat("<a href=\"", EscapeHtml(page), "\">", name, "</a>");
-  std::vector<absl::string_view> notes;
+  std::vector<std::string> notes;
   if (own) notes.emplace_back("this page");
   if (member.non_voter()) notes.emplace_back("no vote");
   if (member.over_stock()) notes.emplace_back("stock transport");
+  const std::string& version = member.report().version();
+  if (!version.empty()) notes.push_back(absl::StrCat("version ", version));
   return NameCell("", absl::StrCat("<b>", name, "</b>"), absl::StrJoin(notes, ", "));
 }
 

@@ -143,6 +143,9 @@ constexpr FigureOf<Stream> kStreamFigures[] = {
     {"hawser_stream_fallen_back", kGauge, nullptr,
      "1 while the stream should be on RDMA, and uses gRPC.",
      [](const Stream& stream, Emit emit) { emit("", stream.fallen_back() ? 1 : 0); }},
+    {"hawser_stream_lacks_grpc", kGauge, nullptr,
+     "1 while the stream uses RDMA, and has no working gRPC link to fall back to.",
+     [](const Stream& stream, Emit emit) { emit("", stream.lacks_grpc() ? 1 : 0); }},
     {"hawser_stream_stalled", kGauge, nullptr,
      "1 if frames of the peer arrive, but it has acknowledged nothing for 10 s.",
      [](const Stream& stream, Emit emit) { emit("", stream.stalled() ? 1 : 0); }},
@@ -365,6 +368,15 @@ MetricFamily InfoOf(const Node& node) {
   return family;
 }
 
+MetricFamily BuildInfoOf(const Node& node) {
+  MetricFamily family =
+      Family("hawser_build_info", "Always 1. The label is the node's version of Hawser.", kGauge);
+  ClientMetric& metric = family.metric.emplace_back();
+  metric.label = {{"version", node.version()}};
+  metric.gauge.value = 1;
+  return family;
+}
+
 MetricFamily MemberInfoOf(const Node& node) {
   MetricFamily family = Family("hawser_member_info",
                                "Always 1, for each member that the program has set. A member "
@@ -383,7 +395,8 @@ MetricFamily MemberInfoOf(const Node& node) {
 }  // namespace
 
 std::vector<MetricFamily> MetricsOf(const StreamList& list) {
-  std::vector<MetricFamily> families = {InfoOf(list.node()), MemberInfoOf(list.node())};
+  std::vector<MetricFamily> families = {InfoOf(list.node()), BuildInfoOf(list.node()),
+                                        MemberInfoOf(list.node())};
   for (const FigureOf<Node>& figure : kNodeFigures) {
     families.push_back(Family(figure.name, figure.help, figure.type));
     Collect(figure, list.node(), {}, &families.back());

@@ -88,10 +88,18 @@ figcaption .quiet { display: block; font-size: 12px; }
 .why { display: block; min-width: 140px; overflow-wrap: anywhere; white-space: normal; }
 #streams th, #streams td { padding-right: 0; }
 #streams th:last-child, #streams td:last-child { padding-right: 16px; }
+#streams .causes td { border: 0; padding-top: 0; }
 #link { grid-column: 1 / -1; }
 #link .plot { height: 48px; }
 #link .scale { justify-content: space-around; }
-@media (max-width: 900px) {
+@media (min-width: 641px) and (max-width: 1200px) {
+  #streams th, #streams td { padding-left: 10px; white-space: normal; }
+  #streams td:first-child { padding-left: 16px; }
+  #streams .badge { white-space: nowrap; }
+  #streams .why { min-width: 90px; }
+  #streams .plot { width: 100px; }
+}
+@media (max-width: 1200px) {
   .columns { grid-template-columns: minmax(0, 1fr); }
   body { padding: 12px; }
 }

@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
 #include "absl/strings/strip.h"
 #include "admin/diagnosis/health.h"
 #include "admin/diagnosis/members.h"
@@ -37,7 +38,16 @@ const char* EventTag(const Event& event) {
   return continues ? "<span class=warn>" : "<span class=bad>";
 }
 
-std::string EventsCard(const History& history, uint64_t node, int64_t now_ms) {
+// Returns the explanation of `event`, without the cause of a fallback that the page states already.
+std::string WhyText(const Event& event, const StreamList& list) {
+  const Stream* const stream = StreamTo(list, event.node());
+  if (stream == nullptr || event.what() != "fallback") return event.why();
+  const std::string cause = absl::StrCat(": ", stream->last_fallback().cause(), "; ");
+  return absl::StrReplaceAll(event.why(), {{cause, "; "}});
+}
+
+std::string EventsCard(const StreamList& list, const History& history, uint64_t node,
+                       int64_t now_ms) {
   std::string rows;
   int shown = 0;
   for (auto event = history.events().rbegin(); event != history.events().rend(); ++event) {
@@ -52,7 +62,7 @@ std::string EventsCard(const History& history, uint64_t node, int64_t now_ms) {
                     "<small>", AgeText(now_ms - event->last_ms()), " ago</small></td>",
                     NameCell("", EscapeHtml(peer)), "<td>", EventTag(*event),
                     EscapeHtml(event->what()), count, "</span></td><td class=text>",
-                    TextHtml(event->why()), "</td></tr>\n");
+                    TextHtml(WhyText(*event, list)), "</td></tr>\n");
   }
   if (rows.empty()) rows = "<tr><td>Nothing has happened in the last hour.</td></tr>";
   return absl::StrCat(
@@ -62,7 +72,7 @@ std::string EventsCard(const History& history, uint64_t node, int64_t now_ms) {
 }
 
 std::string GroupsCard(const History& history) {
-  if (history.samples().empty() || history.samples().rbegin()->groups().empty()) return "";
+  if (history.samples().empty() || history.samples().rbegin()->groups_size() < 2) return "";
   std::string rows;
   for (const GroupSample& group : history.samples().rbegin()->groups()) {
     absl::StrAppend(&rows, "<tr>", Cell("Raft group", absl::StrCat(group.group())),
@@ -115,7 +125,7 @@ HttpResponse FrontPage(const StreamList& list, const History& history, absl::Tim
   return Page(
       list.node(), title,
       absl::StrCat(Banner(list, problems), ClusterCard(list), StreamsCard(list, history, now_ms),
-                   "<div class=columns><div>", EventsCard(history, 0, now_ms), "</div><div>",
+                   "<div class=columns><div>", EventsCard(list, history, 0, now_ms), "</div><div>",
                    TransfersCard(list), GroupsCard(history), "</div></div>"));
 }
 
@@ -204,11 +214,12 @@ HttpResponse PeerPage(absl::string_view node, const StreamList& list, const Hist
   for (const Stream& stream : list.streams()) {
     if (absl::StrCat(stream.node()) != node) continue;
     const int64_t now_ms = absl::ToUnixMillis(now);
-    return Page(
-        list.node(), absl::StrCat("Node ", NameOf(list.node()), " to node ", NameOf(stream)),
-        absl::StrCat(Banner(list, FindProblems(list, now)), StateCard(stream),
-                     HourCard(history, stream, now_ms), EventsCard(history, stream.node(), now_ms),
-                     FiguresCard(list, std::string(node))));
+    return Page(list.node(),
+                absl::StrCat("Node ", NameOf(list.node()), " to node ", NameOf(stream)),
+                absl::StrCat(Banner(list, FindProblems(list, now)), StateCard(stream),
+                             HourCard(history, stream, now_ms),
+                             EventsCard(list, history, stream.node(), now_ms),
+                             FiguresCard(list, std::string(node))));
   }
   HttpResponse page = Page(list.node(), "Not found", "<p>This node is not a peer.</p>");
   page.status = 404;

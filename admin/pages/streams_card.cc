@@ -1,5 +1,6 @@
 #include "admin/pages/streams_card.h"
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "admin/diagnosis/health.h"
@@ -85,13 +86,36 @@ std::string CodecCell(const Stream& stream) {
                                PredictedText(stream), BytesText(saved), 100 * share));
 }
 
+// Returns the cost and the age of the last fallback. `cause` follows the age.
+std::string FallbackCellWith(absl::string_view label, const Stream& stream,
+                             absl::string_view cause) {
+  if (!stream.has_last_fallback()) return Cell(label, "none");
+  const Fallback& last = stream.last_fallback();
+  return HtmlCell(
+      label,
+      absl::StrCat("<span class=why>", FallbackCost(last.pause_us(), last.messages_lost()),
+                   "</span>", NoteHtml(absl::StrCat(AgeText(last.age_ms()), " ago", cause))));
+}
+
+// Returns a row with the causes that are too long for a cell, or "" if there are none. The banner
+// has the cause of a stream that has fallen back.
+std::string CausesRow(const Stream& stream) {
+  const std::string note = LinkReasonNote(stream);
+  const std::string& cause = stream.last_fallback().cause();
+  std::string html = stream.fallen_back() || note == stream.link_reason() ? "" : NoteHtml(note);
+  if (!absl::StrContains(note, cause)) html += NoteHtml(absl::StrCat("Last fallback: ", cause));
+  return html.empty() ? "" : absl::StrCat("<tr class=causes><td colspan=9>", html, "</td></tr>\n");
+}
+
 std::string StreamRow(const Stream& stream, const History& history, const PlotFrame& frame) {
+  const std::string why = stream.fallen_back() ? "rdma failed" : stream.link_reason();
   return absl::StrCat(
       "<tr>", PeerCell(stream), StateCell("State", stream), LinkBadgeCell("Link", stream),
-      LinkReasonCell("Why", stream), RoundTripCell(stream),
-      MessagesCell(stream, NewestOf(history, stream.node())),
+      HtmlCell("Why", absl::StrCat("<span class=why>", TextHtml(why), "</span>")),
+      RoundTripCell(stream), MessagesCell(stream, NewestOf(history, stream.node())),
       HtmlCell("", LinkPlot(history, stream, frame) + MessagesPlot(history, stream.node(), frame)),
-      FallbackCell("Last fallback", stream), CodecCell(stream), "</tr>\n");
+      FallbackCellWith("Last fallback", stream, ""), CodecCell(stream), "</tr>\n",
+      CausesRow(stream));
 }
 
 }  // namespace
@@ -106,10 +130,10 @@ std::string StateCell(absl::string_view label, const Stream& stream) {
 
 std::string LinkBadgeCell(absl::string_view label, const Stream& stream) {
   if (stream.link() == LINK_NONE) return Cell(label, kNoValue);
-  return HtmlCell(
-      label, absl::StrCat("<span class=\"badge ", stream.fallen_back() ? "warn" : "good", "\">",
-                          LinkName(stream, stream.link()), "</span><small>for ",
-                          AgeText(stream.link_age_ms()), "</small>"));
+  const bool warns = stream.fallen_back() || stream.lacks_grpc();
+  return HtmlCell(label, absl::StrCat("<span class=\"badge ", warns ? "warn" : "good", "\">",
+                                      LinkName(stream, stream.link()), "</span><small>for ",
+                                      AgeText(stream.link_age_ms()), "</small>"));
 }
 
 std::string LinkReasonCell(absl::string_view label, const Stream& stream) {
@@ -118,12 +142,7 @@ std::string LinkReasonCell(absl::string_view label, const Stream& stream) {
 }
 
 std::string FallbackCell(absl::string_view label, const Stream& stream) {
-  if (!stream.has_last_fallback()) return Cell(label, "none");
-  const Fallback& last = stream.last_fallback();
-  return HtmlCell(
-      label, absl::StrCat("<span class=why>", FallbackCost(last.pause_us(), last.messages_lost()),
-                          "</span>",
-                          NoteHtml(absl::StrCat(AgeText(last.age_ms()), " ago: ", last.cause()))));
+  return FallbackCellWith(label, stream, absl::StrCat(": ", stream.last_fallback().cause()));
 }
 
 std::string StreamsCard(const StreamList& list, const History& history, int64_t now_ms) {

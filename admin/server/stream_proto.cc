@@ -216,6 +216,7 @@ void FillMembers(const TransportStatus& status, Node* node) {
 
 void FillNode(const TransportStatus& status, Node* node) {
   node->set_node(status.node);
+  node->set_version(HAWSER_VERSION);  // The BUILD file defines it.
   node->set_cluster_id(status.cluster_id);
   node->set_incarnation(status.incarnation);
   node->set_listen_address(status.listen_address);
@@ -298,6 +299,8 @@ void FillStream(const PeerStatus& peer, Stream* stream) {
   stream->set_stalled(peer.stalled);
   stream->set_lacks_fast_election(peer.lacks_fast_election);
   stream->set_fallen_back(peer.fallen_back);
+  stream->set_awaits_rdma(peer.awaits_rdma);
+  stream->set_lacks_grpc(peer.lacks_grpc);
   stream->set_entries_acknowledged(peer.entries_acknowledged);
   stream->set_down_ms(peer.down_ms);
   stream->set_silent_ms(peer.silent_ms);
@@ -337,7 +340,7 @@ std::string StateKey(const PeerStatus& peer) {
   absl::StrAppend(&key, peer.ledger.lost_total().messages, " ", peer.connects, " ",
                   peer.disconnects, " ", peer.switches, " ", peer.fallbacks, " ",
                   DrainStateName(peer.drain), " ", peer.draining_there, " ", peer.stalled, " ",
-                  peer.fallen_back);
+                  peer.fallen_back, " ", peer.lacks_grpc);
   return key;
 }
 

@@ -100,6 +100,30 @@ groups:
             {{ first . | label "name" }}{{ else }}{{ $labels.peer }}{{ end }}
             over gRPC instead of RDMA
           runbook_url: https://example.com/hawser/runbook.md#hawserrdmalost
+      # Each of these fallbacks can be too short for HawserRdmaLost.
+      - alert: HawserRdmaFlaps
+        expr: >-
+          increase(hawser_stream_fallbacks_total[15m]) >= 5
+          unless on (instance, peer) hawser:peer_not_member
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            RDMA from {{ $labels.instance }} to node
+            {{ with printf "hawser_member_info{instance=%q, node=%q}" $labels.instance $labels.peer | query -}}
+            {{ first . | label "name" }}{{ else }}{{ $labels.peer }}{{ end }}
+            fails repeatedly
+          runbook_url: https://example.com/hawser/runbook.md#hawserrdmaflaps
+      - alert: HawserGrpcLost
+        expr: hawser_stream_lacks_grpc == 1 unless on (instance, peer) hawser:peer_not_member
+        for: 10s
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.instance }} has no gRPC link to node
+            {{ with printf "hawser_member_info{instance=%q, node=%q}" $labels.instance $labels.peer | query -}}
+            {{ first . | label "name" }}{{ else }}{{ $labels.peer }}{{ end }},
+            so a failure of RDMA would stop the stream
+          runbook_url: https://example.com/hawser/runbook.md#hawsergrpclost
       # Messages to a node that is stopped, drained or not started yet are lost too, but nothing is wrong.
       - alert: HawserMessagesLost
         expr: >-

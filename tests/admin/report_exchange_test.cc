@@ -90,6 +90,20 @@ TEST_F(ReportExchangeTest, ReportOfAPeerIsReadEveryTwoSeconds) {
   EXPECT_EQ(PeerAt(12000).report().admin_address(), "second:1");
 }
 
+TEST_F(ReportExchangeTest, ControlCharactersInTheReportOfAPeerAreReplaced) {
+  NodeReport report;
+  report.set_node(2);
+  report.set_alarm("a\x1b[31m");
+  report.set_version("1\n");
+  report.mutable_application()->set_text("\rleader");
+  pair_.b->ShareStatus(report.SerializeAsString());
+  ASSERT_TRUE(WaitUntil([&] { return Read(pair_.a.get(), 2).alarm() == report.alarm(); }));
+  report = PeerAt(10000).report();
+  EXPECT_EQ(report.alarm(), "a?[31m");
+  EXPECT_EQ(report.version(), "1?");
+  EXPECT_EQ(report.application().text(), "?leader");
+}
+
 TEST_F(ReportExchangeTest, ReportThatIsNotRenewedIsForgotten) {
   Share("first:1");
   ASSERT_TRUE(PeerAt(10000).has_report());

@@ -224,8 +224,47 @@ TEST_F(StatusPageTest, LinksHaveOneSpellingExceptInCommandsAndJson) {
   EXPECT_EQ(Count(Get("/streams.json").body, "rdma is slower than grpc"), 1);
   stream->set_fallen_back(true);
   stream->set_rdma_text("set rdma_listen_address, or: rdma link add rxe0");
-  EXPECT_EQ(Count(Get("/").body, "RDMA failed: " + stream->rdma_text()), 1);
+  EXPECT_EQ(Count(Get("/").body, ">RDMA failed<"), 1);
+  EXPECT_EQ(Count(Get("/").body, stream->rdma_text()), 1);
   EXPECT_EQ(Get("/health").body, "peer 2 uses gRPC instead of RDMA: " + stream->rdma_text() + "\n");
+}
+
+TEST_F(StatusPageTest, CauseOfAFallbackIsStatedOnceDuringAndAfterIt) {
+  TransportStatus status;
+  status.node = 1;
+  status.peers.emplace_back().node = 2;
+  recorder_.Add(status, list_, kNowMs - 2000);
+  status.peers[0].last_fallback = {1, hawser::LinkKind::kGrpc, 0, 25000, 0, "a bent cable"};
+  recorder_.Add(status, list_, kNowMs - 1000);
+  Stream* const stream = list_.mutable_streams(0);
+  stream->mutable_last_fallback()->set_cause("a bent cable");
+  for (const bool fallen_back : {true, false}) {
+    stream->set_fallen_back(fallen_back);
+    EXPECT_EQ(Count(Get("/").body, ">fallback<"), 1);
+    EXPECT_EQ(Count(Get("/").body, "a bent cable"), 1);
+  }
+}
+
+TEST_F(StatusPageTest, LostGrpcLinkIsAProblemAndAMetric) {
+  list_.mutable_streams(0)->set_lacks_grpc(true);
+  EXPECT_EQ(Get("/health").status, 503);
+  for (const char* path : {"/", "/health"}) {
+    EXPECT_EQ(Count(Get(path).body, "peer 2 has no working gRPC link"), 1) << path;
+  }
+  EXPECT_EQ(Count(Get("/metrics").body, "hawser_stream_lacks_grpc{peer=\"2\"} 1"), 1);
+}
+
+TEST_F(StatusPageTest, BusiestGroupsAreShownOnlyIfThereAreSeveral) {
+  TransportStatus status;
+  status.node = 1;
+  for (const GroupId group : {0, 1}) {
+    status.busiest_groups.push_back({group, 0, 0});
+    for (int64_t i = 0; i < 2; ++i) {
+      for (GroupStatus& each : status.busiest_groups) each.messages += 100;
+      recorder_.Add(status, list_, kNowMs - 60000 + 10000 * (2 * static_cast<int64_t>(group) + i));
+    }
+    EXPECT_EQ(Count(Get("/").body, "Busiest groups"), static_cast<int>(group));
+  }
 }
 
 TEST_F(StatusPageTest, ChartsOfAPeerBeginAnHourAgo) {

@@ -228,6 +228,7 @@ class WholeOutputTest : public testing::Test {
       const TransportStatus status = ANode(n);
       list_.Clear();
       FillNode(status, list_.mutable_node());
+      list_.mutable_node()->set_version("1.2.3");
       for (const PeerStatus& peer : status.peers) FillStream(peer, list_.add_streams());
       AddFindings(&list_);
       recorder_.Add(status, list_, kNowMs - (3 - n) * HistoryRecorder::kSampleMs);

@@ -71,6 +71,30 @@ tests:
               summary: "a sends to node 2 over gRPC instead of RDMA"
               runbook_url: https://example.com/hawser/runbook.md#hawserrdmalost
       - {eval_time: 90s, alertname: HawserRdmaLost, exp_alerts: []}
+  # RDMA to node 2 fails every 20 s, and that to node 3 twice. gRPC to node 3 fails for a minute.
+  - interval: 20s
+    input_series:
+      - {series: 'hawser_stream_fallbacks_total{instance="a", peer="2"}', values: '0+1x8 8x60'}
+      - {series: 'hawser_stream_fallbacks_total{instance="a", peer="3"}', values: '0 1 2x66'}
+      - {series: 'hawser_stream_lacks_grpc{instance="a", peer="3"}', values: '0 1x2 0x10'}
+    alert_rule_test:
+      - {eval_time: 60s, alertname: HawserRdmaFlaps, exp_alerts: []}
+      - eval_time: 160s
+        alertname: HawserRdmaFlaps
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, peer: 2}
+            exp_annotations:
+              summary: "RDMA from a to node 2 fails repeatedly"
+              runbook_url: https://example.com/hawser/runbook.md#hawserrdmaflaps
+      - {eval_time: 20m, alertname: HawserRdmaFlaps, exp_alerts: []}
+      - eval_time: 60s
+        alertname: HawserGrpcLost
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, peer: 3}
+            exp_annotations:
+              summary: "a has no gRPC link to node 3, so a failure of RDMA would stop the stream"
+              runbook_url: https://example.com/hawser/runbook.md#hawsergrpclost
+      - {eval_time: 100s, alertname: HawserGrpcLost, exp_alerts: []}
   # Summaries have the names of members. Node 4 was removed, and is still a peer.
   - interval: 5s
     input_series:

@@ -96,6 +96,10 @@ class StatusPageTest(unittest.TestCase):
             self.assertTrue(browser.run("return window.opened"), "the page was loaded again")
             if SCREENSHOTS:
                 browser.screenshot("status_page")
+            browser.send("/window/rect", {"width": 1024, "height": 800})
+            self.assertEqual(browser.run(
+                "return [...document.querySelectorAll('.card')]"
+                ".filter(card => card.scrollWidth > card.clientWidth).length"), 0)
             self.check_page_of_stream(browser, page, killed)
 
     def check_page_of_stream(self, browser, page, peer):

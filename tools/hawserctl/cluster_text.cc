@@ -42,6 +42,13 @@ bool IsNews(uint64_t node, const admin::Problem& problem, const admin::Cluster& 
   }
 }
 
+// Returns true if the node of `list` cannot tell yet whether all its streams will reach RDMA.
+bool AwaitsRdma(const admin::StreamList& list) {
+  return absl::c_any_of(list.streams(), [](const admin::Stream& stream) {
+    return stream.awaits_rdma() && !stream.not_member();
+  });
+}
+
 std::string MemberText(const admin::Member& member, const admin::Cluster& cluster,
                        const NodeResponse& response) {
   const bool found = !response.address.empty();
@@ -66,6 +73,10 @@ std::string MemberText(const admin::Member& member, const admin::Cluster& cluste
   const std::string slow = admin::SlowNote(member.delay());
   if (!slow.empty()) absl::StrAppend(&text, " (", slow, ")");
   if (admin::HasEmulatedRdma(response.list)) text += ", with emulated RDMA";
+  if (AwaitsRdma(response.list)) text += ", waiting for RDMA";
+  if (!member.report().version().empty()) {
+    absl::StrAppend(&text, ", version ", member.report().version());
+  }
   if (found && !response.error.empty()) {
     absl::StrAppend(&text, "; no response from its admin server: ", response.error);
   } else if (!response.error.empty() && member.state() != admin::kMemberDown &&
@@ -120,6 +131,7 @@ admin::NodeReports ReportsOf(const admin::StreamList& list, const Responses& res
     // A report is some seconds old, so it can be from before an election.
     report.set_leads(own.leads());
     report.set_alarm(own.alarm());
+    report.set_version(own.version());
     *report.mutable_followers() = own.followers();
     *report.mutable_application() = own.application();
   }
@@ -212,7 +224,9 @@ bool IsComplete(const admin::Cluster& cluster, const Responses& responses) {
   // The reports in `cluster` do not say which transport connects two other nodes.
   for (const admin::Member& member : cluster.members()) {
     const auto response = responses.find(member.node());
-    if (member.non_voter() || response == responses.end()) continue;
+    if (response == responses.end()) continue;
+    if (AwaitsRdma(response->second.list)) return false;
+    if (member.non_voter()) continue;
     for (const admin::ListedMember& other : response->second.list.node().members()) {
       if (other.votes() && other.stock() != admin::ListedMember::STOCK_UNUSED) return false;
     }

@@ -32,7 +32,8 @@ constexpr Command kCommands[] = {
     {"cluster", "", "says which nodes are down, behind or slow; exits with 1 on a problem",
      "Works at any member. Asks the servers in --address, which can be a list with commas, and\n"
      "then those of the other members. With --strict, also exits with 1 if there is no verdict,\n"
-     "if two voters have no link, or if it is not known how far a voter is behind.\n",
+     "if two voters have no link, if a node still waits for RDMA, or if it is not known how far\n"
+     "a voter is behind.\n",
      &RunCluster},
     {"metrics", "", "prints all metrics in the text format of Prometheus", "", &RunMetrics},
     {"watch", "[NODE...]", "prints changes of the streams until it is interrupted",

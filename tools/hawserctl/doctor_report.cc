@@ -467,7 +467,7 @@ std::string ReportText(const Report& report, const SelfTest& test) {
         " round trips of an append and its response between two nodes in this process\n", times);
   }
   if (report.rdma) {
-    absl::StrAppend(&text, "RDMA can be used. Set listen_address or rdma_listen_address to ",
+    absl::StrAppend(&text, "RDMA can be used. Set rdma_listen_address to ",
                     absl::StrJoin(report.addresses, " or "), ", with a port.\n");
     return text;
   }

@@ -112,6 +112,11 @@ class LinkChoice {
 
   // Returns true if the stream should be on RDMA, and uses gRPC.
   bool HasFallenBack(LinkKind used) const { return expectation_.IsUnmet(FactsOf(used)); }
+  bool AwaitsRdma(LinkKind used) const { return expectation_.IsUndecided(FactsOf(used)); }
+  // Returns true if the peer responds on RDMA, which is used, and not on gRPC.
+  bool IsOnlyRdmaWorking(LinkKind used) const;
+  // Returns true if IsOnlyRdmaWorking has been true for longer than a reconnection takes.
+  bool lacks_grpc() const { return lacks_grpc_; }
   // Returns why RDMA is not used, as the node has found it that knows best. The result is not empty
   // if `fallen_back` is true.
   std::string Cause(bool fallen_back) const;
@@ -154,6 +159,8 @@ class LinkChoice {
   // Returns what this node itself knows about why RDMA is not used, or "".
   std::string OwnCause() const;
   RdmaNotice OwnNotice(const RdmaExpectation::Facts& facts) const;
+  // Updates lacks_grpc(), and logs its changes.
+  void ReportGrpc(LinkKind used);
 
   const NodeShared* const shared_;
   Turn* const turn_;
@@ -179,6 +186,8 @@ class LinkChoice {
   RdmaNotice remote_notice_;
   std::string logged_cause_;  // Empty if none was logged since RDMA was last used.
   LogLimiter cause_log_;
+  int64_t only_rdma_ns_ = kNever;  // Since when IsOnlyRdmaWorking has been true.
+  bool lacks_grpc_ = false;
 };
 
 }  // namespace hawser

@@ -1,5 +1,6 @@
-// The methods of LinkChoice that report why RDMA is not used, to the operator and to the peer.
+// The methods of LinkChoice that report why a link is missing, to the operator and to the peer.
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -13,11 +14,21 @@ namespace {
 
 // A peer that works sends a keepalive more often.
 constexpr int64_t kRespondsWithinNs = 1000 * kMs;
+// Even a busy peer with little credit sends one more often.
+constexpr int64_t kLinkSilentNs = 2500 * kMs;
+// How long a stream may need to replace its gRPC link.
+constexpr int64_t kGrpcGraceNs = 5000 * kMs;
 // A busy host can need many seconds to open its devices. After this time, a driver hangs.
 constexpr int64_t kOpeningNsMax = 60000 * kMs;
 
 constexpr absl::string_view kQuarantineText =
     "the link has failed too often, and waits for rdma_quarantine_ms; the last failure was ";
+
+// Returns true if `link` exists, and the peer responds on it.
+bool IsResponsive(const Session* link) {
+  return link != nullptr && link->keepalive().silent_ns() < kLinkSilentNs &&
+         !link->keepalive().Stalled();
+}
 
 // Returns true if the peer's cause adds nothing to `own`, which has the form "reason: text".
 bool IsEcho(absl::string_view cause, absl::string_view own) {
@@ -48,6 +59,7 @@ RdmaExpectation::Facts LinkChoice::FactsOf(LinkKind used) const {
                            shared_->rdma->absence() == kDevicesAreBeingOpened &&
                            facts.now_ns - selection_.since_ns < kOpeningNsMax;
   facts.configured = !turn_->options().rdma_listen_address.empty() && !is_starting;
+  facts.opens_device = !turn_->options().rdma_listen_address.empty() && is_starting;
   facts.has_device = HasDevice();
   facts.peer_has_device = !paths_.remote().empty();
   facts.peer_misses_device = remote_notice_.misses_device;
@@ -82,7 +94,26 @@ std::string LinkChoice::Cause(bool fallen_back) const {
                       " has made no RDMA link; its status has the cause");
 }
 
+bool LinkChoice::IsOnlyRdmaWorking(LinkKind used) const {
+  return used == LinkKind::kRdma && IsResponsive(links_->link(LinkKind::kRdma)) &&
+         !IsResponsive(links_->link(LinkKind::kGrpc));
+}
+
+void LinkChoice::ReportGrpc(LinkKind used) {
+  only_rdma_ns_ = IsOnlyRdmaWorking(used) ? std::min(only_rdma_ns_, turn_->now_ns()) : kNever;
+  const bool lacks_grpc = turn_->now_ns() - kGrpcGraceNs >= only_rdma_ns_;
+  if (std::exchange(lacks_grpc_, lacks_grpc) == lacks_grpc) return;
+  const std::string peer = absl::StrCat("peer ", turn_->NameOf(peer_));
+  if (lacks_grpc) {
+    Log(LogLevel::kWarning,
+        absl::StrCat(peer, ": no gRPC link works, so a failure of RDMA would stop the stream"));
+  } else if (IsResponsive(links_->link(LinkKind::kGrpc))) {
+    Log(LogLevel::kInfo, absl::StrCat(peer, ": a gRPC link works again"));
+  }
+}
+
 void LinkChoice::Report(LinkKind used) {
+  ReportGrpc(used);
   const RdmaExpectation::Facts facts = FactsOf(used);
   expectation_.Look(facts);
   if (facts.link == LinkKind::kRdma && !logged_cause_.empty()) {

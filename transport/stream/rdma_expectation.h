@@ -25,8 +25,9 @@ class RdmaExpectation {
     int64_t now_ns = 0;
     LinkKind link = LinkKind::kNone;  // The link of a stream that is up and not changing its link.
     bool peer_responds = false;
-    bool declined = false;    // A policy or a pin of either node selects gRPC.
-    bool configured = false;  // This node sets rdma_listen_address.
+    bool declined = false;      // A policy or a pin of either node selects gRPC.
+    bool configured = false;    // This node sets rdma_listen_address.
+    bool opens_device = false;  // This node sets it too, but still opens its devices.
     bool has_device = false;
     bool peer_has_device = false;
     bool peer_misses_device = false;  // The peer reports MissesDevice.
@@ -38,6 +39,11 @@ class RdmaExpectation {
     if (facts.link != LinkKind::kGrpc || !IsExpected(facts)) return false;
     // The RDMA link of a peer that dies can end long before its gRPC link.
     return unmet_ || (facts.peer_responds && facts.now_ns - kGraceNs >= since_ns_);
+  }
+  // Returns true if the stream uses gRPC, and it is too early to tell whether that is a problem.
+  bool IsUndecided(const Facts& facts) const {
+    return facts.link == LinkKind::kGrpc && !IsUnmet(facts) &&
+           (IsExpected(facts) || (facts.opens_device && !facts.declined));
   }
   // Returns true if this node should have an RDMA device, and has none.
   bool MissesDevice(const Facts& facts) const {

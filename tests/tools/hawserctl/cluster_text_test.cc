@@ -187,6 +187,18 @@ TEST(ClusterTextTest, MissingLinkBetweenTwoOtherVotersFailsOnlyTheStrictCheck) {
   }
 }
 
+TEST(ClusterTextTest, StreamThatAwaitsRdmaFailsOnlyTheStrictCheck) {
+  Responses all = ThreeNodes(0);
+  for (const uint64_t node : {1, 2, 3}) SetVoters(node, {1, 2, 3}, &all);
+  all[1].list.mutable_node()->set_leads(true);
+  all[3].list.mutable_streams(1)->set_awaits_rdma(true);
+  all[3].list.mutable_node()->set_version("1.2.3");
+  const admin::Cluster cluster = JudgeCluster(1, all, kNow);
+  EXPECT_TRUE(cluster.healthy());
+  EXPECT_FALSE(IsComplete(cluster, all));
+  EXPECT_TRUE(absl::EndsWith(ClusterText(cluster, all), ", waiting for RDMA, version 1.2.3\n"));
+}
+
 TEST(ClusterTextTest, LeaderIsKnownBeforeItsReportHasArrived) {
   Responses responses = ThreeNodes(0);
   responses[2].list.mutable_node()->set_leads(true);

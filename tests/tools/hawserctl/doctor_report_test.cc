@@ -91,7 +91,7 @@ TEST(DoctorReportTest, HealthyMachineCanUseRdma) {
             "process\n"
             "  grpc  minimum 40.0 us, median 55.0 us\n"
             "  rdma  minimum 4.0 us, median 6.0 us\n"
-            "RDMA can be used. Set listen_address or rdma_listen_address to 10.0.0.1 or "
+            "RDMA can be used. Set rdma_listen_address to 10.0.0.1 or "
             "fd00::1, with a port.\n");
 }
 

@@ -41,6 +41,7 @@ class FallenBackTest : public testing::Test {
     if (machine.names_address) options.rdma_listen_address = "192.0.2.1:0";
     options.log_sink = [this, id](const LogLine& line) {
       if (absl::StrContains(line.text, "instead of RDMA")) logs_[id].emplace_back(line.text);
+      if (absl::StrContains(line.text, "gRPC link works")) grpc_logs_[id].emplace_back(line.text);
     };
     FakeNodeParts parts;
     parts.rdma_ports = machine.has_card ? 1 : 0;
@@ -76,6 +77,7 @@ class FallenBackTest : public testing::Test {
   bool BothUse(LinkKind kind) { return At(1).link == kind && At(2).link == kind; }
 
   std::map<NodeId, std::vector<std::string>> logs_;
+  std::map<NodeId, std::vector<std::string>> grpc_logs_;
   FakeCluster cluster_;
   std::map<NodeId, FakeNode*> nodes_;
 };
@@ -95,6 +97,66 @@ TEST_F(FallenBackTest, FallbackIsReportedAtOnceAndUntilRdmaReturns) {
   Cut(false);
   ASSERT_TRUE(cluster_.RunUntil([this] { return BothUse(LinkKind::kRdma); }, 30000));
   EXPECT_THAT(Alarms(), IsEmpty());
+}
+
+TEST_F(FallenBackTest, DeadGrpcLinkIsReportedAfterAGracePeriodAndUntilItReturns) {
+  StartBoth();
+  for (const bool resets : {true, false}) {
+    SCOPED_TRACE(resets);
+    grpc_logs_.clear();
+    cluster_.network.DropPackets(FakeAddress(1), FakeAddress(2),
+                                 cluster_.network.now_ns() + 20000 * kMs);
+    if (resets) cluster_.network.Cut(FakeAddress(1), FakeAddress(2));
+    const auto either_reports = [this] { return At(1).lacks_grpc || At(2).lacks_grpc; };
+    EXPECT_FALSE(cluster_.RunUntil(either_reports, 4500));
+    cluster_.RunFor(15000);
+    for (const NodeId id : {1, 2}) {
+      EXPECT_TRUE(At(id).lacks_grpc);
+      EXPECT_FALSE(At(id).links[0].up || At(id).stalled || At(id).fallen_back);
+    }
+    cluster_.RunFor(10000);
+    EXPECT_FALSE(either_reports());
+    for (const NodeId id : {1, 2}) {
+      EXPECT_THAT(grpc_logs_[id], ElementsAre(HasSubstr("no gRPC link works"), HasSubstr("again")));
+    }
+  }
+}
+
+TEST_F(FallenBackTest, RestartsRenewalsDrainsAndPausesAreNoLossOfGrpc) {
+  StartBoth();
+  for (const NodeId id : {1, 2}) {
+    Start(id);
+    cluster_.RunFor(10000);
+    nodes_[id]->ChangeCertificates();
+    cluster_.RunFor(10000);
+    nodes_[id]->Spend(9000 * kMs);
+    cluster_.RunFor(15000);
+    nodes_[id]->DrainPeer(3 - id);
+    cluster_.RunFor(10000);
+    nodes_[id]->UpdatePeer(3 - id, {FakeAddress(3 - id)});
+    cluster_.RunFor(10000);
+    nodes_[id]->Stop();
+    cluster_.RunFor(10000);
+    Start(id);
+  }
+  EXPECT_THAT(grpc_logs_, IsEmpty());
+}
+
+TEST_F(FallenBackTest, StreamAwaitsRdmaUntilItsAlarmIsDecided) {
+  StartBoth();
+  EXPECT_FALSE(At(1).awaits_rdma || At(2).awaits_rdma);
+  for (const Machine& machine : {Machine{false, true, LinkPolicy::kAuto, true}, kMissingCard}) {
+    Start(2, machine);
+    ASSERT_TRUE(cluster_.RunUntil([this] { return At(2).state == PeerState::kUp; }));
+    ASSERT_TRUE(cluster_.RunUntil([this] { return !At(2).awaits_rdma; }, 70000));
+    EXPECT_TRUE(At(2).fallen_back);
+  }
+}
+
+TEST_F(FallenBackTest, StreamWithoutRdmaAwaitsNothing) {
+  Start(1, kMerelyCard);
+  Start(2, kWithoutRdma);
+  EXPECT_FALSE(cluster_.RunUntil([this] { return At(1).awaits_rdma || At(2).awaits_rdma; }));
 }
 
 TEST_F(FallenBackTest, RestartsDuringAnOutageKeepTheAlarm) {
