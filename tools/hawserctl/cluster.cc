@@ -23,6 +23,9 @@
 namespace hawser::ctl {
 namespace {
 
+// A server responds with a status that is up to AdminOptions::interval_ms old, 200 ms by default.
+constexpr absl::Duration kStatusAgeMax = absl::Milliseconds(250);
+
 // Asks the admin servers of a cluster.
 class ClusterSurvey {
  public:
@@ -188,6 +191,8 @@ int RunHealth(const ToolFlags& flags, Arguments arguments) {
 
 int RunCluster(const ToolFlags& flags, Arguments arguments) {
   if (!arguments.empty()) return Complain(kExitUsage, "cluster takes no arguments");
+  // The servers could otherwise still describe a member that was restarted before this command.
+  if (flags.strict) absl::SleepFor(kStatusAgeMax);
   ClusterSurvey survey(flags);
   if (!survey.Run()) return kExitUnreachable;
   if (survey.cluster_ids().size() > 1) {
