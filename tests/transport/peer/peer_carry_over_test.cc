@@ -74,6 +74,16 @@ class CarryOverTest : public ::testing::Test, public LoadedPair {
   }
   void ResumeGrpc() { cluster.network.Stall(FakeAddress(1), FakeAddress(2), false); }
 
+  // Makes the follower keep the leases of all appends while there is a load.
+  void KeepLeases() {
+    follower->raft.on_message = [this, respond = follower->raft.on_message](
+                                    NodeId from, GroupId, const MessageView& message,
+                                    Lease* lease) {
+      if (window != 0) kept_.push_back(std::move(*lease));
+      respond(from, 0, message, lease);
+    };
+  }
+
   void ExpectNoFallback() {
     ExpectNoLoss();
     EXPECT_TRUE(BothUse(LinkKind::kRdma));
@@ -87,6 +97,8 @@ class CarryOverTest : public ::testing::Test, public LoadedPair {
     const uint64_t before = arrivals;
     EXPECT_TRUE(RunUntil([&] { return arrivals > before + 20; }));
   }
+
+  std::vector<Lease> kept_;
 };
 
 TEST_F(CarryOverTest, BothNodesShowTheCauseAndThePause) {
@@ -131,12 +143,7 @@ TEST_F(CarryOverTest, FailureDuringTheSwitchToGrpcFindsCredit) {
 TEST_F(CarryOverTest, NoNewLinkIsMadeWhileOneIsCarried) {
   follower_options.leased_bytes_max = 1 << 20;
   ASSERT_NO_FATAL_FAILURE(Open());
-  std::vector<Lease> kept;
-  const auto respond = follower->raft.on_message;
-  follower->raft.on_message = [&](NodeId from, GroupId, const MessageView& message, Lease* lease) {
-    if (window != 0) kept.push_back(std::move(*lease));
-    respond(from, 0, message, lease);
-  };
+  KeepLeases();
   entry_bytes = 300000;
   window = 8;
   RunFor(100);
@@ -144,7 +151,7 @@ TEST_F(CarryOverTest, NoNewLinkIsMadeWhileOneIsCarried) {
   RunFor(500);
   EXPECT_EQ(leader->Describe(2).disconnects, 0u);
   EXPECT_FALSE(leader->Describe(2).links[1].up);
-  kept.clear();
+  kept_.clear();
   ExpectNoLoss();
   EXPECT_TRUE(RunUntil([&] { return BothUse(LinkKind::kRdma); }));
 }
@@ -157,12 +164,7 @@ TEST_F(CarryOverTest, StalledFollowerLosesNothingInAnyNumberOfFallbacks) {
     options->tuning.rdma_retry_ms_max = options->tuning.rdma_quarantine_ms = 100;
   }
   ASSERT_NO_FATAL_FAILURE(Open());
-  std::vector<Lease> kept;
-  const auto respond = follower->raft.on_message;
-  follower->raft.on_message = [&](NodeId from, GroupId, const MessageView& message, Lease* lease) {
-    if (window != 0) kept.push_back(std::move(*lease));
-    respond(from, 0, message, lease);
-  };
+  KeepLeases();
   entry_bytes = 7000;
   window = 300;
   RunFor(100);
@@ -172,11 +174,34 @@ TEST_F(CarryOverTest, StalledFollowerLosesNothingInAnyNumberOfFallbacks) {
     EXPECT_LE(follower->Describe(1).leased_bytes, 3u << 20);
   }
   EXPECT_GE(leader->Describe(2).fallbacks, 3u);
-  kept.clear();
+  kept_.clear();
   ExpectNoLoss();
   EXPECT_TRUE(RunUntil([&] { return BothUse(LinkKind::kRdma); }));
   RunFor(300);
   EXPECT_GT(leader->Describe(2).credit_units_left, 100u);
+}
+
+TEST_F(CarryOverTest, StalledFollowerLosesNothingInAnyNumberOfRenewals) {
+  for (Options* const options : {&leader_options, &follower_options}) {
+    options->leased_bytes_max = options->receive_window_bytes = 1 << 20;
+    options->rdma_receive_slots = 64;
+    options->tuning.tls_renew_ms = 60000;
+  }
+  ASSERT_NO_FATAL_FAILURE(Open());
+  ASSERT_TRUE(leader->PinLink(2, LinkKind::kGrpc).ok());
+  KeepLeases();
+  entry_bytes = 7000;
+  window = 300;
+  for (int i = 0; i < 6; ++i) {
+    RunFor(3000);
+    (i % 2 == 0 ? leader : follower)->ChangeCertificates();
+  }
+  EXPECT_LE(follower->Describe(1).leased_bytes, 3u << 20);
+  const uint64_t connects = leader->Describe(2).connects;
+  kept_.clear();
+  ExpectNoLoss();
+  EXPECT_TRUE(RunUntil([&] { return leader->Describe(2).connects > connects; }));
+  EXPECT_EQ(leader->Describe(2).outages, 0u);
 }
 
 TEST_F(CarryOverTest, FrameThatIsOpenWhenThePreviousLinkEndsIsFreed) {
