@@ -78,7 +78,8 @@ class DemoTest(unittest.TestCase):
 
         self.await_page(browser, "rdma", "good", rf"RDMA \(emulated\)\s+for \d.*{CODEC}")
         subprocess.run(cut, shell=True, check=True)
-        self.await_page(browser, "fallback", "warn", rf"gRPC\s+for \d.*RDMA failed: \w.*{COST}")
+        self.await_page(browser, "fallback", "warn", rf"gRPC\s+for \d.*RDMA failed.*{COST}")
+        self.assertRegex(browser.text("#health"), r"instead of RDMA: \w")
         self.assertNotRegex(browser.text("body"),
                             r"event \d+, status|failed: connecting|\b(rdma|grpc)\b")
         subprocess.run(restore, shell=True, check=True)
