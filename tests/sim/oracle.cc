@@ -260,12 +260,10 @@ void Oracle::CheckMemory(SimAccount* account, const PeerAccounts& status) {
              (queued.messages <= 1 || queued.bytes <= bytes_max[lane] + extra.bytes);
     };
     Tally& before = account->taken_back[lane];
-    if (fits({})) before = status.taken_back;
+    const Tally total = status.taken_back[lane];
+    if (fits({})) before = total;
     // The messages of a frame that was open when its link ended return to the queue.
-    if (fits({status.taken_back.messages - before.messages,
-              status.taken_back.bytes - before.bytes})) {
-      continue;
-    }
+    if (fits({total.messages - before.messages, total.bytes - before.bytes})) continue;
     Fail(absl::StrCat(Name(*account), ": ", Text(queued), " are queued in lane ",
                       LaneName(static_cast<Lane>(lane)), ", which is over its limit"));
   }

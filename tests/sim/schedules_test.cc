@@ -19,6 +19,14 @@ TEST(SchedulesTest, FailureOfRdmaDuringASwitchLosesNothing) {
   ExpectSequencePasses("encrypted", {{"pin1"}, {"silent", 6}});
 }
 
+TEST(SchedulesTest, RenewalDuringAFallbackLosesNothing) {
+  ExpectSequencePasses("plain", {{"error1"}, {"renew1", 3}});
+}
+
+TEST(SchedulesTest, DrainDuringAFallbackLosesNothing) {
+  ExpectSequencePasses("plain", {{"error1"}, {"drain1", 3}});
+}
+
 TEST(SchedulesTest, FallbackToFollowerAtItsLimitOfLeasesKeepsHeartbeatsGoing) {
   ExpectSequencePasses("tight", {{"leases", 20}, {"error2", 130}});
 }

@@ -113,7 +113,8 @@ void SearchPromises::OnDelivered(uint64_t id, absl::string_view payload) {
     Fail("messages are out of order");
   }
   const bool urgent = item.type == Type::kUrgent;
-  const int64_t due_ns = item.sent_ns + delay_ns_max_ + (urgent ? 0 : back_pressure_ns_);
+  const int64_t due_ns =
+      delay_ns_max_ + (urgent ? OldestReplacedNs(id) : item.sent_ns + back_pressure_ns_);
   if (item.must_arrive && network_->now_ns() > due_ns) {
     trace_->Line("#", id, " is late by ", (network_->now_ns() - due_ns) / 1000, " us");
     Fail(urgent ? "late: heartbeats have paused for too long" : "late: an append or a call");
@@ -121,6 +122,18 @@ void SearchPromises::OnDelivered(uint64_t id, absl::string_view payload) {
   if (item.type == Type::kAppend && HasUnreportedLoss(item.account, item.group, id)) {
     Fail("an append has arrived behind a loss that was not reported");
   }
+}
+
+int64_t SearchPromises::OldestReplacedNs(uint64_t id) const {
+  int64_t sent_ns = items_[id].sent_ns;
+  for (uint64_t older = id; older-- > 0;) {
+    const Item& item = items_[older];
+    if (item.type != Type::kUrgent || item.account != items_[id].account || !item.accepted)
+      continue;
+    if (item.delivered || !item.must_arrive) break;
+    sent_ns = item.sent_ns;
+  }
+  return sent_ns;
 }
 
 void SearchPromises::OnContent(uint64_t id, absl::string_view content) {

@@ -97,6 +97,9 @@ class SearchPromises {
   };
 
   void OnCallDone(uint64_t id, const CallResult& result);
+  // Returns when the oldest urgent message was sent that `id` has overtaken, or else `id` itself.
+  // A newer heartbeat replaces one that is queued, which must not hide how long that has waited.
+  int64_t OldestReplacedNs(uint64_t id) const;
   // Returns true if more appends of the group before `end` are missing than were reported.
   bool HasUnreportedLoss(int account, GroupId group, uint64_t end);
 

@@ -57,7 +57,7 @@ void Outbox::TakeBack(Lane lane, const DecodedMessage& message) {
   queued->accepted_ns = shared_->turn->now_ns();
   ledger_.in_flight.Subtract(tally);
   ledger_.queued.Add(tally);
-  taken_back_.Add(tally);
+  taken_back_[static_cast<int>(lane)].Add(tally);
   admission_->Enter(lane, tally.bytes);
   admission_->AddArrays(queued);
   queue_.Push(queued);

@@ -115,9 +115,9 @@ class Outbox {
   // REQUIRES: neither `ledger` nor the Outbox has messages that are queued or in flight.
   void RestoreLedger(const Ledger& ledger) { ledger_ = ledger; }
   const EntryCounts& entries() const { return entries_; }
-  // Returns the total of TakeBack. These messages were accepted, so they can exceed a queue's
-  // limit.
-  Tally taken_back() const { return taken_back_; }
+  // Returns the totals of TakeBack by lane. These messages were accepted, so they can exceed a
+  // queue's limit.
+  const std::array<Tally, kLaneCount>& taken_back() const { return taken_back_; }
 
  private:
   // The losses that were not reported yet.
@@ -145,7 +145,7 @@ class Outbox {
   bool writable_due_ = false;
   int writable_calls_ = 0;         // Since the last Tick.
   int64_t urgent_expired_ns_ = 0;  // When Expire has last lost an urgent message.
-  Tally taken_back_;
+  std::array<Tally, kLaneCount> taken_back_;
 };
 
 }  // namespace hawser

@@ -24,7 +24,7 @@ struct PeerAccounts {
   Tally received;
   Tally handed_over;
   std::array<Tally, kLaneCount> queued;
-  Tally taken_back;  // See Outbox::taken_back.
+  std::array<Tally, kLaneCount> taken_back;  // See Outbox::taken_back.
   uint32_t credit_units_left = 0;
   uint64_t leased_bytes = 0;
   uint64_t frames_held = 0;
