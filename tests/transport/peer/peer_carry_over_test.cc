@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <string>
 #include <tuple>
 #include <utility>
@@ -156,10 +157,17 @@ TEST_F(CarryOverTest, NoNewLinkIsMadeWhileOneIsCarried) {
   EXPECT_TRUE(RunUntil([&] { return BothUse(LinkKind::kRdma); }));
 }
 
-TEST_F(CarryOverTest, StalledFollowerLosesNothingInAnyNumberOfFallbacks) {
+// The parameters are the window of gRPC, which is smaller or larger than the 1 MiB of RDMA, and
+// whether TCP is reset each time that the stream has returned to RDMA.
+class CarryOverWindowTest : public CarryOverTest,
+                            public ::testing::WithParamInterface<std::tuple<uint32_t, bool>> {};
+
+TEST_P(CarryOverWindowTest, StalledFollowerLosesNothingInAnyNumberOfFallbacks) {
+  const auto [grpc_bytes, resets] = GetParam();
   for (Options* const options : {&leader_options, &follower_options}) {
     options->leased_bytes_max = 1 << 20;
-    options->receive_window_bytes = 512 << 10;
+    options->receive_window_bytes = grpc_bytes;
+    options->tuning.grpc_frame_bytes_max = grpc_bytes / 32;
     options->rdma_receive_slots = 128;
     options->tuning.rdma_retry_ms_max = options->tuning.rdma_quarantine_ms = 100;
   }
@@ -171,15 +179,33 @@ TEST_F(CarryOverTest, StalledFollowerLosesNothingInAnyNumberOfFallbacks) {
   for (int i = 0; i < 30; ++i) {
     SilenceBoth();
     RunFor(800);
-    EXPECT_LE(follower->Describe(1).leased_bytes, 3u << 20);
+    if (resets && BothUse(LinkKind::kRdma)) {
+      cluster.network.Cut(FakeAddress(1), FakeAddress(2));
+      RunFor(800);
+    }
+    EXPECT_LE(follower->Describe(1).leased_bytes, (1u << 20) + 2 * std::max(grpc_bytes, 1u << 20));
   }
   EXPECT_GE(leader->Describe(2).fallbacks, 3u);
+  for (const FakeNode* const node : {leader, follower}) {
+    EXPECT_EQ(node->Describe().refused[static_cast<int>(CloseReason::kResourceExhausted)], 0u);
+  }
   kept_.clear();
   ExpectNoLoss();
   EXPECT_TRUE(RunUntil([&] { return BothUse(LinkKind::kRdma); }));
   RunFor(300);
   EXPECT_GT(leader->Describe(2).credit_units_left, 100u);
+
+  ASSERT_TRUE(leader->PinLink(2, LinkKind::kGrpc).ok());
+  const uint32_t most_units = grpc_bytes / kGrpcCreditUnitBytes * 3 / 4;
+  EXPECT_TRUE(RunUntil([&] {
+    const PeerStatus status = leader->Describe(2);
+    return status.link == LinkKind::kGrpc && status.credit_units_left > most_units;
+  }));
 }
+
+INSTANTIATE_TEST_SUITE_P(Windows, CarryOverWindowTest,
+                         ::testing::Combine(::testing::Values(512u << 10, 4u << 20),
+                                            ::testing::Bool()));
 
 TEST_F(CarryOverTest, StalledFollowerLosesNothingInAnyNumberOfRenewals) {
   for (Options* const options : {&leader_options, &follower_options}) {
