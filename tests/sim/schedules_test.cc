@@ -31,6 +31,14 @@ TEST(SchedulesTest, FallbackToFollowerAtItsLimitOfLeasesKeepsHeartbeatsGoing) {
   ExpectSequencePasses("tight", {{"leases", 20}, {"error2", 130}});
 }
 
+TEST(SchedulesTest, SecondFailureOfRdmaWhileLeasesHoldUpTheFirstLosesNothing) {
+  ExpectSequencePasses("encrypted", {{"leases", 100, 8}, {"error1", 20, 5}, {"error1", 120, 10}});
+}
+
+TEST(SchedulesTest, ResetOfTcpDuringASwitchLeavesNoOpenFrame) {
+  ExpectSequencePasses("tight", {{"lag1"}, {"reset", 5}});
+}
+
 TEST(SchedulesTest, DelayedHandshakeOfAStoppedProcessDoesNotHarmItsSuccessor) {
   ExpectSequencePasses("plain", {{"lag1"}, {"stop1", 4}});
 }

@@ -103,8 +103,8 @@ void PlaceInOrder(const Schedule& schedule, absl::Span<const SearchStep> steps,
   if (steps.empty()) return progress->Run(schedule, nullptr);
   std::vector<SearchPoint> points;
   progress->Run(schedule, &points);
-  points.resize(std::min(points.size(), steps[0].turns));
-  for (const SearchPoint& point : points) {
+  for (size_t i = 0; i < std::min(points.size(), steps[0].turns); i += steps[0].stride) {
+    const SearchPoint& point = points[i];
     for (const SearchEvent* const event : point.events) {
       if (!steps[0].event.empty() && event->name != steps[0].event) continue;
       Schedule longer = schedule;

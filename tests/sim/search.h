@@ -28,6 +28,7 @@ SearchResult SearchSingleEvents(const SearchSetup& setup);
 struct SearchStep {
   std::string event;        // The name of an event, or "" for each event.
   size_t turns = SIZE_MAX;  // At most so many of these turns lie between the step before and this.
+  size_t stride = 1;        // The event is tried only at this distance from its last placement.
 };
 
 // Places the events of `steps`, in this order, after all combinations of such turns.
