@@ -12,8 +12,9 @@ function(hawser_benchmark target)
 endfunction()
 
 hawser_generate(proto_source "" bench/replicate.proto)
+hawser_generate(check_proto_source "" bench/check/check.proto)
 # Without a target of its own, protoc and the compiler would wait until the library is linked.
-add_custom_target(replicate_proto DEPENDS ${proto_source})
+add_custom_target(replicate_proto DEPENDS ${proto_source} ${check_proto_source})
 
 # What the programs share. None of it runs during a measurement, so it is optimized less.
 file(GLOB support CONFIGURE_DEPENDS report/*.cc support/command_line.cc support/net*.cc
@@ -28,10 +29,22 @@ target_compile_options(bench_support PRIVATE -Og)
 file(GLOB sources CONFIGURE_DEPENDS replication/*.cc support/*.cc contestants/*.cc
   baselines/*_framing.cc baselines/tcp_*.cc)
 list(REMOVE_ITEM sources ${support})
+file(GLOB check CONFIGURE_DEPENDS check/*.cc)
+if(NOT HAWSER_RDMA)
+  list(FILTER check EXCLUDE REGEX "/own_cuts\\.cc$")
+  list(APPEND check ${hawser_tree}/tools/packaging/cmake/without_rdma/own_cuts.cc)
+endif()
+# The check has a unit of its own, which another core can compile meanwhile.
+add_library(bench_check OBJECT ${check} ${check_proto_source}
+  ${hawser_tree}/tools/hawserctl/doctor_facts.cc ${hawser_tree}/tools/hawserctl/doctor_report.cc
+  ${hawser_tree}/tools/hawserctl/old_names.cc)
+hawser_benchmark(bench_check)
+target_compile_options(bench_check PRIVATE -Og)
 add_executable(replicate ${sources} baselines/epoll_set.cc ${hawser_tree}/codec/msgapp_v2.cc
   baselines/tls_stream.cc ${hawser_tree}/tools/packaging/cmake/without_admin/admin_server.cc
   ${hawser_tree}/tools/packaging/cmake/without_libraries/library_contestants.cc)
-target_link_libraries(replicate PRIVATE bench_support OpenSSL::SSL OpenSSL::Crypto)
+target_link_libraries(replicate PRIVATE bench_check bench_support OpenSSL::SSL OpenSSL::Crypto
+  ${CMAKE_DL_LIBS})
 hawser_benchmark(replicate)
 target_compile_definitions(replicate PRIVATE HAWSER_VERSION="${PROJECT_VERSION}")
 # The file has its installed name. The scripts of this directory use the name that Bazel gives it.

@@ -21,6 +21,7 @@ JOINED_PACKAGES = [
     "admin",
     "bench",
     "bench/baselines",
+    "bench/check",
     "bench/contestants",
     "codec",
     "tests/adapters/c",

@@ -1,5 +1,6 @@
 #include "bench/replication/control_channel.h"
 
+#include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -62,6 +63,12 @@ absl::StatusOr<std::string> ControlChannel::Receive() {
   std::string message(size, '\0');
   if (status = ReceiveBytes(fd_, message.data(), size); !status.ok()) return status;
   return message;
+}
+
+absl::StatusOr<std::string> ControlChannel::ReceiveWithin(int timeout_ms) {
+  pollfd readable = {fd_, POLLIN, 0};
+  if (poll(&readable, 1, timeout_ms) > 0) return Receive();
+  return absl::DeadlineExceededError("the other process does not respond");
 }
 
 }  // namespace hawser::bench

@@ -31,6 +31,8 @@ class ControlChannel {
 
   // Blocks until a message arrives and returns it. Returns an error if the other end is closed.
   absl::StatusOr<std::string> Receive();
+  // Like Receive(), but returns an error if no message begins to arrive within `timeout_ms`.
+  absl::StatusOr<std::string> ReceiveWithin(int timeout_ms);
 
   int fd() const { return fd_; }
 

@@ -15,9 +15,6 @@
 namespace hawser::bench {
 namespace {
 
-// The port of ServeMembers().
-constexpr int kPort = 7400;
-
 absl::StatusOr<pid_t> StartMember(const std::string& name, const std::vector<int>& cores, int fd) {
   return StartSelf({"replicate", absl::StrCat(kMemberArgument, name)}, cores, fd, kMemberControlFd);
 }
@@ -39,7 +36,7 @@ absl::StatusOr<std::unique_ptr<MemberProcess>> MemberProcess::Start(const std::s
 
 absl::StatusOr<std::unique_ptr<MemberProcess>> MemberProcess::StartOn(const std::string& host,
                                                                       const std::string& name) {
-  const absl::StatusOr<int> fd = ConnectTcp(HostPort(host, kPort));
+  const absl::StatusOr<int> fd = ConnectTcp(HostPort(host, kServePort));
   if (!fd.ok()) {
     return absl::UnavailableError(absl::StrCat(
         fd.status().message(), ": run the benchmark with --serve=", host, " on that machine"));
@@ -76,17 +73,19 @@ absl::Status MemberProcess::Stop(int timeout_ms) {
                           : absl::StrCat(name_, " exited with status ", WEXITSTATUS(status)));
 }
 
-absl::Status ServeMembers(const std::string& host) {
-  const absl::StatusOr<int> listener = ListenTcp(HostPort(host, kPort));
-  if (!listener.ok()) return listener.status();
-  for (;;) {
-    const absl::StatusOr<int> fd = AcceptTcp(*listener);
-    if (!fd.ok()) continue;
-    StartMember("follower", {}, *fd).status().IgnoreError();
-    close(*fd);
-    while (waitpid(-1, nullptr, WNOHANG) > 0) {
-    }
+void ServeMember(int listener, const std::string& name) {
+  const absl::StatusOr<int> fd = AcceptTcp(listener);
+  if (!fd.ok()) return;
+  StartMember(name, {}, *fd).status().IgnoreError();
+  close(*fd);
+  while (waitpid(-1, nullptr, WNOHANG) > 0) {
   }
+}
+
+absl::Status ServeMembers(const std::string& host) {
+  const absl::StatusOr<int> listener = ListenTcp(HostPort(host, kServePort));
+  if (!listener.ok()) return listener.status();
+  for (;;) ServeMember(*listener, "follower");
 }
 
 }  // namespace hawser::bench

@@ -22,6 +22,9 @@ inline constexpr int kMemberControlFd = 3;
 // list of processes.
 inline constexpr char kMemberArgument[] = "--replicate_member=";
 
+// The port at which a machine starts members for another one.
+inline constexpr int kServePort = 7400;
+
 // A MemberProcess is this program, running as a member of the benchmark's cluster. It exits when
 // its control channel is closed.
 //
@@ -58,6 +61,9 @@ class MemberProcess {
   pid_t pid_;
   ControlChannel control_;
 };
+
+// Accepts one connection of MemberProcess::StartOn(), and starts a member named `name` for it.
+void ServeMember(int listener, const std::string& name);
 
 // Starts a follower for each connection to this machine's IP address `host`, so that a coordinator
 // on another machine can run followers here. Returns only if it cannot listen.

@@ -6,6 +6,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "bench/support/command_line.h"
 
 namespace hawser::bench {
 namespace {
@@ -31,17 +32,6 @@ constexpr RowPlan kRowPlans[] = {
     {"Send in the event loop", "split", 0, 10'000, 1, true},
     {"Send from another thread", "split", 0, 10'000, 1, false},
 };
-
-// Returns the names of the flags in a command line.
-std::set<std::string> FlagNames(const std::vector<std::string>& command) {
-  std::set<std::string> names;
-  for (const std::string& argument : command) {
-    const size_t begin = argument.find_first_not_of('-');
-    if (begin == 0 || begin == std::string::npos) continue;
-    names.insert(argument.substr(begin, argument.find('=') - begin));
-  }
-  return names;
-}
 
 absl::StatusOr<ReplicateOptions> PlanRow(const RowPlan& row, ReplicateFlags flags,
                                          const Machine& machine) {

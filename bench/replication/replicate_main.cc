@@ -14,6 +14,7 @@
 #include <cstring>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -26,6 +27,8 @@
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
 #include "bench/baselines/library_contestants.h"
+#include "bench/check/check.h"
+#include "bench/check/check_node.h"
 #include "bench/replication/cluster.h"
 #include "bench/replication/host.h"
 #include "bench/replication/member.h"
@@ -43,6 +46,11 @@
 #include "tools/flags/help.h"
 #include "transport/link/rdma/rdma_probe.h"
 
+ABSL_FLAG(std::vector<std::string>, check, {},
+          "IP addresses of this machine and of another one, which runs the same command with the "
+          "two swapped: checks the RDMA fabric between them, and writes a report. 'rehearsal' "
+          "checks the emulated card. Takes only --options and --seconds, for which false alarms "
+          "are counted (default 20). Exits with 2 if a machine is not ready, and 3 after a fault");
 ABSL_FLAG(bool, overview, false,
           "compare Hawser, plain TCP and etcd's formats in five fixed workloads, and say which is "
           "faster; changes the defaults of --rounds and --seconds");
@@ -362,6 +370,20 @@ Machine MachineWith(const std::string& host) {
   return machine;
 }
 
+int CheckFabric(const std::vector<std::string>& command) {
+  check::CheckFlags flags;
+  flags.check = absl::GetFlag(FLAGS_check);
+  flags.options = absl::GetFlag(FLAGS_options);
+  std::set<std::string> given = FlagNames(command);
+  if (given.erase("seconds") > 0) flags.seconds = absl::GetFlag(FLAGS_seconds);
+  for (const char* known : {"check", "options", "allow_debug_build"}) given.erase(known);
+  if (!given.empty()) {
+    return PrintError(absl::StrCat("--check cannot be combined with --", *given.begin()));
+  }
+  const absl::StatusOr<int> code = check::RunCheck(flags, HAWSER_VERSION);
+  return code.ok() ? *code : PrintError(code.status().message());
+}
+
 int Replicate(const std::vector<std::string>& command) {
   if (!IsOptimizedBuild() && !absl::GetFlag(FLAGS_allow_debug_build)) {
     return PrintError(
@@ -370,6 +392,9 @@ int Replicate(const std::vector<std::string>& command) {
   }
   // The strict mode of the emulated card would delay the members' frames on purpose.
   unsetenv("HAWSER_CARD_STRICT");
+  if (FlagNames(command).count("check") > 0 || !absl::GetFlag(FLAGS_check).empty()) {
+    return CheckFabric(command);
+  }
   ReplicateFlags flags = ReadFlags();
   std::unique_ptr<NetPair> line;
   if (const std::string rate = absl::GetFlag(FLAGS_line); !rate.empty()) {
@@ -422,7 +447,9 @@ int main(int argc, char** argv) {
   if (argc == 2 && absl::StartsWith(argv[1], hawser::bench::kMemberArgument)) {
     // The name of the member is not a flag.
     hawser::bench::ParseFlagsOrExit(1, argv, "");
-    return hawser::bench::RunMember();
+    const bool checks =
+        argv[1] == absl::StrCat(hawser::bench::kMemberArgument, hawser::bench::check::kNodeName);
+    return checks ? hawser::bench::check::RunNode() : hawser::bench::RunMember();
   }
   hawser::SetHelpAndVersion("hawser-bench", __FILE__);
   const std::vector<std::string> command = hawser::bench::ParseFlagsOrExit(

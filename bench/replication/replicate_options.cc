@@ -213,18 +213,6 @@ absl::Status CheckWorkload(const Workload& workload) {
   return absl::OkStatus();
 }
 
-absl::Status ParseNodeOptions(absl::string_view text, Workload* workload) {
-  for (const absl::string_view option : absl::StrSplit(text, ' ', absl::SkipEmpty())) {
-    const auto [name, value] = SplitOption(option);
-    if (const absl::Status status = Options().Set(name, value); !status.ok()) {
-      return absl::InvalidArgumentError(
-          absl::StrCat("--options: ", status.message(), "; spaces separate the options"));
-    }
-    workload->add_options(std::string(option));
-  }
-  return absl::OkStatus();
-}
-
 absl::Status ParseWorkloads(const ReplicateFlags& flags, const Machine& machine, int followers,
                             ReplicateOptions* options) {
   const auto sizes = ParseSizes(flags.entry_bytes);
@@ -301,6 +289,18 @@ absl::Status CheckTurns(const ReplicateFlags& flags, const ReplicateOptions& opt
 }
 
 }  // namespace
+
+absl::Status ParseNodeOptions(absl::string_view text, Workload* workload) {
+  for (const absl::string_view option : absl::StrSplit(text, ' ', absl::SkipEmpty())) {
+    const auto [name, value] = SplitOption(option);
+    if (const absl::Status status = Options().Set(name, value); !status.ok()) {
+      return absl::InvalidArgumentError(
+          absl::StrCat("--options: ", status.message(), "; spaces separate the options"));
+    }
+    workload->add_options(std::string(option));
+  }
+  return absl::OkStatus();
+}
 
 absl::StatusOr<ReplicateOptions> ParseReplicateOptions(const ReplicateFlags& flags,
                                                        const Machine& machine) {

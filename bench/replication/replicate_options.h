@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "absl/strings/string_view.h"
 #include "bench/replicate.pb.h"
 #include "bench/replication/cluster.h"
 #include "bench/support/placement.h"
@@ -75,6 +76,9 @@ struct ReplicateOptions {
   int turns = 1;
   int timeout_ms = 0;
 };
+
+// Checks the value of --options, and adds it to `workload`.
+absl::Status ParseNodeOptions(absl::string_view text, Workload* workload);
 
 // Parses the flags. An error names the flag and how to correct it.
 absl::StatusOr<ReplicateOptions> ParseReplicateOptions(const ReplicateFlags& flags,

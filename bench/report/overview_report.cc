@@ -179,7 +179,7 @@ std::string FormatOverview(const Results& run) {
       "\nIn Hawser's source tree:\n"
       "All transports, including gRPC streams and C-Raft's: tools/benchmark --full\n"
       "RDMA in a virtual machine: tools/benchmark_rdma; on your cards: "
-      "docs/benchmarking.md\n");
+      "--check=OWN,OTHER\n");
 }
 
 }  // namespace hawser::bench

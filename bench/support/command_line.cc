@@ -26,4 +26,14 @@ std::vector<std::string> ParseFlagsOrExit(int argc, char** argv, absl::string_vi
   return *std::move(command);
 }
 
+std::set<std::string> FlagNames(const std::vector<std::string>& command) {
+  std::set<std::string> names;
+  for (const std::string& argument : command) {
+    const size_t begin = argument.find_first_not_of('-');
+    if (begin == 0 || begin == std::string::npos) continue;
+    names.insert(argument.substr(begin, argument.find('=') - begin));
+  }
+  return names;
+}
+
 }  // namespace hawser::bench

@@ -3,6 +3,7 @@
 
 // Parses the command line of a benchmark.
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -17,6 +18,9 @@ namespace hawser::bench {
 // Also turns off the search for lock cycles that Debian's Abseil makes whenever a mutex is locked.
 // gRPC uses Abseil's mutexes, and would be slower than elsewhere.
 std::vector<std::string> ParseFlagsOrExit(int argc, char** argv, absl::string_view usage);
+
+// Returns the names of the flags in a command line.
+std::set<std::string> FlagNames(const std::vector<std::string>& command);
 
 }  // namespace hawser::bench
 

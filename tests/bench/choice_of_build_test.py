@@ -70,7 +70,8 @@ class ChoiceOfBuildTest(unittest.TestCase):
 
     def test_contestants_without_libraries_need_only_cmake(self):
         for line in ("--overview --rounds=20", "--contestants=hawser,tcp --tls", "--helpfull",
-                     "--contestants hawser_rdma,etcd", "--contestants=tcp --json=grpc_off.json"):
+                     "--contestants hawser_rdma,etcd", "--contestants=tcp --json=grpc_off.json",
+                     "--check=10.0.0.1,10.0.0.2"):
             self.check(line, "setup --for first-benchmark", "cmake")
 
     def test_flags_that_need_libraries_or_all_contestants_need_bazel(self):
@@ -97,9 +98,15 @@ class ChoiceOfBuildTest(unittest.TestCase):
         self.assertEqual(self.calls("--card", "--overview", code=1), [])
         self.assertEqual(self.calls("--card", "--full", code=1), [])
 
+    def test_rehearsal_builds_the_emulated_card_too(self) -> None:
+        *_, build, run = self.calls("--check=rehearsal")
+        self.assertRegex(build, "^cmake .* --target replicate hawser_card$")
+        self.assertEqual(run, "replicate --check=rehearsal")
+
     def test_conda_needs_neither_debian_nor_bazel(self) -> None:
         for line, last in (("--conda", "^python3 .*/out/conda/benchmark/bench$"),
                            ("--serve=127.0.0.2 --conda", "^replicate --serve=127.0.0.2$"),
+                           ("--conda --check=::1,::2", "^replicate --check=::1,::2$"),
                            ("--conda --card", "^card_commit$")):
             *builds, run = self.calls(*line.split())
             self.assertEqual([call.split()[0] for call in builds], ["micromamba", "cmake", "cmake"])

@@ -1,0 +1,111 @@
+#include "bench/check/partner.h"
+
+#include <poll.h>
+
+#include <array>
+
+#include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
+#include "absl/time/time.h"
+#include "bench/check/check_node.h"
+#include "bench/replication/member_process.h"
+#include "bench/support/clock.h"
+#include "bench/support/network.h"
+
+namespace hawser::bench::check {
+namespace {
+
+// How long a command waits for the other one to start, which may have to be built first.
+constexpr int kStartMs = 15 * 60'000;
+// Longer than any pause between two lines of progress.
+constexpr int kSilenceMs = 5 * 60'000;
+constexpr int kNoteMs = 10'000;
+constexpr absl::Duration kConnectPause = absl::Milliseconds(200);
+
+absl::Status OtherHasNotStarted() {
+  return NotReady(
+      absl::StrCat("the command on the other machine was not reached\nTo solve this: "
+                   "start it, and let the firewall pass TCP port ",
+                   kServePort));
+}
+
+absl::Status OtherHasEnded() {
+  return NotReady("the command on the other machine has ended, or no longer responds");
+}
+
+absl::StatusOr<Note> ReceiveNote(ControlChannel* channel) {
+  const absl::StatusOr<std::string> message = channel->ReceiveWithin(kNoteMs);
+  Note note;
+  if (!message.ok() || !note.ParseFromString(*message)) return OtherHasEnded();
+  return note;
+}
+
+}  // namespace
+
+absl::StatusOr<MachineFacts> Partner::Connect(const std::string& host, const MachineFacts& own) {
+  const int64_t deadline_ns = NowNs() + int64_t{kStartMs} * 1'000'000;
+  absl::StatusOr<int> fd;
+  while (fd = ConnectTcp(HostPort(host, kServePort)), !fd.ok()) {
+    if (NowNs() > deadline_ns) return OtherHasNotStarted();
+    absl::SleepFor(kConnectPause);
+  }
+  channel_ = std::make_unique<ControlChannel>(*fd);
+  Note note;
+  *note.mutable_facts() = own;
+  return Ask(note);
+}
+
+absl::Status Partner::Ping() {
+  Note note;
+  note.set_ping(true);
+  return channel_ == nullptr ? absl::OkStatus() : Ask(note).status();
+}
+
+void Partner::Show(const std::string& text) {
+  Note note;
+  note.set_progress(text);
+  Tell(note);
+}
+
+void Partner::Finish(const Outcome& outcome) {
+  Note note;
+  *note.mutable_outcome() = outcome;
+  Tell(note);
+}
+
+absl::StatusOr<MachineFacts> Partner::Ask(const Note& note) {
+  Tell(note);
+  const absl::StatusOr<Note> response = ReceiveNote(channel_.get());
+  if (!response.ok()) return response.status();
+  return response->facts();
+}
+
+void Partner::Tell(const Note& note) {
+  if (channel_ != nullptr) channel_->Send(note.SerializeAsString()).IgnoreError();
+}
+
+absl::StatusOr<Outcome> ServeCheck(const std::string& host, const MachineFacts& own,
+                                   const CheckReport::Printer& print) {
+  const absl::StatusOr<int> listener = ListenTcp(HostPort(host, kServePort));
+  if (!listener.ok()) return NotReady(listener.status().message());
+  std::array<pollfd, 2> polls = {{{*listener, POLLIN, 0}, {-1, POLLIN, 0}}};
+  if (poll(polls.data(), 1, kStartMs) <= 0) return OtherHasNotStarted();
+  const absl::StatusOr<int> fd = AcceptTcp(*listener);
+  if (!fd.ok()) return NotReady(fd.status().message());
+  ControlChannel channel(*fd);
+  polls[1].fd = *fd;
+  Note facts;
+  *facts.mutable_facts() = own;
+  for (int members = 0; poll(polls.data(), polls.size(), kSilenceMs) > 0;) {
+    if (polls[0].revents != 0) ServeMember(*listener, members++ == 0 ? kNodeName : "follower");
+    if (polls[1].revents == 0) continue;
+    const absl::StatusOr<Note> note = ReceiveNote(&channel);
+    if (!note.ok()) break;
+    if (note->has_outcome()) return note->outcome();
+    if (note->has_facts() || note->ping()) channel.Send(facts.SerializeAsString()).IgnoreError();
+    print(note->progress());
+  }
+  return OtherHasEnded();
+}
+
+}  // namespace hawser::bench::check

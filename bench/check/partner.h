@@ -1,0 +1,49 @@
+#ifndef HAWSER_BENCH_CHECK_PARTNER_H_
+#define HAWSER_BENCH_CHECK_PARTNER_H_
+
+// The connection between the two commands of a check.
+//
+// One command leads, and the other one, its partner, starts processes for it. The first connection
+// to the partner carries Notes, the second one controls its node, and each later one a follower.
+
+#include <memory>
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "bench/check/check.pb.h"
+#include "bench/check/check_report.h"
+#include "bench/replication/control_channel.h"
+
+namespace hawser::bench::check {
+
+// A Partner is the leading command's end of the connection.
+//
+// There is one per leading command. It owns the socket. Threads: the main thread.
+class Partner {
+ public:
+  // Waits until the command at the IP address `host` has started, and returns its facts.
+  absl::StatusOr<MachineFacts> Connect(const std::string& host, const MachineFacts& own);
+
+  // Returns NotReady() if the partner was connected, and has ended or does not respond.
+  absl::Status Ping();
+
+  // Let the partner print progress, and end. Do nothing without a connection.
+  void Show(const std::string& text);
+  void Finish(const Outcome& outcome);
+
+ private:
+  absl::StatusOr<MachineFacts> Ask(const Note& note);
+  void Tell(const Note& note);
+
+  std::unique_ptr<ControlChannel> channel_;
+};
+
+// Works as the partner at the IP address `host`, and prints the progress. Returns the outcome of
+// the leading command, or NotReady() if that does not start, or ends early.
+absl::StatusOr<Outcome> ServeCheck(const std::string& host, const MachineFacts& own,
+                                   const CheckReport::Printer& print);
+
+}  // namespace hawser::bench::check
+
+#endif  // HAWSER_BENCH_CHECK_PARTNER_H_

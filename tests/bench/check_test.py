@@ -1,0 +1,135 @@
+"""Runs hawser-bench --check on the emulated card, also with planted faults."""
+
+import os
+import pathlib
+import socket
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+import unittest
+
+PROGRAM = os.path.abspath(sys.argv.pop(1))
+CARD = os.path.abspath("tools/packaging/bin/hawser-card")
+NOT_READY, FAULT = 2, 3
+PATIENCE_S = 120
+# A busy machine can delay the emulated card for longer than the default.
+PATIENT = "--options=rdma_silent_ms=100"
+
+
+class Command:
+    """A running check, which has a working directory of its own."""
+
+    def __init__(self, test: unittest.TestCase, arguments: list[str], planted: str) -> None:
+        self.directory = pathlib.Path(test.enterContext(tempfile.TemporaryDirectory()))
+        self.process = test.enterContext(subprocess.Popen(
+            [*arguments, "--allow_debug_build"], cwd=self.directory, text=True,
+            env={**os.environ, "PLANTED": planted}, stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT))
+        test.addCleanup(self.process.kill)
+        deadline = threading.Timer(PATIENCE_S, self.process.kill)
+        deadline.start()
+        test.addCleanup(deadline.cancel)
+        self.output = ""
+
+    def read_until(self, words: str) -> None:
+        while words not in self.output:
+            line = self.process.stdout.readline()
+            if not line:
+                raise AssertionError(f"the check has ended before '{words}':\n{self.output}")
+            self.output += line
+
+    def finish(self) -> tuple[int, str]:
+        """Returns the exit code, and the report if there is one."""
+        self.output += self.process.stdout.read()
+        return self.process.wait(), "".join(
+            path.read_text(encoding="utf-8") for path in self.directory.iterdir())
+
+
+class CheckTest(unittest.TestCase):
+
+    def setUp(self) -> None:
+        self.card = self.enterContext(tempfile.TemporaryDirectory())
+
+    def start(self, check: str, *flags: str, planted: str = "") -> Command:
+        return Command(self, [CARD, "run", self.card, PROGRAM, f"--check={check}", "--seconds=1",
+                              PATIENT, *flags], planted)
+
+    def start_both(self) -> tuple[Command, Command]:
+        return self.start("127.0.0.1,127.0.0.4"), self.start("127.0.0.4,127.0.0.1")
+
+    def expect(self, command: Command, code: int, verdict: str) -> str:
+        found, report = command.finish()
+        self.assertEqual(found, code, command.output)
+        self.assertRegex(report.partition("\n")[0], verdict)
+        for private in ("127.0.0", "192.0.2", "PRIVATE KEY"):
+            self.assertNotIn(private, report)
+        return report
+
+    def test_two_commands_pass_and_write_the_same_report(self) -> None:
+        first, second = self.start_both()
+        report = self.expect(first, 0, "^PASSED")
+        self.assertEqual(self.expect(second, 0, "^PASSED"), report)
+        for command in (first, second):
+            self.assertIn("cut 20: a pause of", command.output)
+        for words in ("This was a rehearsal", "Machine 2:", os.uname().release,
+                      "All bytes were right", "reported as lost: 0", "rdma_silent_ms=100 "):
+            self.assertIn(words, report)
+        self.assertRegex(report, r"\d+ x .*the card has confirmed nothing for 100 ms")
+        self.assertEqual(report.count(": RDMA "), 3 if len(os.sched_getaffinity(0)) > 1 else 2)
+        self.assertNotIn(socket.gethostname(), report.split())
+
+    def test_pauses_of_the_fabric_count_as_false_alarms(self) -> None:
+        command = self.start("rehearsal", "--seconds=3")
+        command.read_until("Under load, for")
+        subprocess.run([CARD, "cut", self.card], check=True)
+        time.sleep(1)  # The length of the pause.
+        subprocess.run([CARD, "restore", self.card], check=True)
+        report = self.expect(command, 0, "^PASSED")
+        self.assertRegex(report, "Under load: [1-9]")
+        self.assertIn("rdma_silent_ms=100 does not suit this fabric", report)
+
+    def test_planted_faults_are_named(self) -> None:
+        for planted, cause in (
+                ("byte", "at the node of machine 2, entry 40 has a changed byte at offset"),
+                ("drop", r"1 of \d+ entries .* machine 1 have neither arrived nor been reported"),
+                ("crash", "the node of machine 1 has crashed")):
+            with self.subTest(planted):
+                self.expect(self.start("rehearsal", planted=planted), FAULT,
+                            f"^FAULT OF HAWSER: {cause}")
+
+    def test_end_of_either_command_is_no_fault_of_hawser(self) -> None:
+        for ending in (0, 1):
+            with self.subTest(ending):
+                commands = self.start_both()
+                commands[ending].read_until("cut 2:")
+                commands[ending].process.kill()
+                self.expect(commands[1 - ending], NOT_READY, "other machine has ended")
+
+    def test_blocked_rdma_is_no_fault_of_hawser(self) -> None:
+        pathlib.Path(self.card, "switches").write_bytes(b"\1" + bytes(11))
+        report = self.expect(self.start("rehearsal"), NOT_READY, "RDMA does not connect")
+        self.assertIn("UDP port 4791", report)
+
+    def test_address_without_rdma_stops_the_check_at_once(self) -> None:
+        report = self.expect(Command(self, [PROGRAM, "--check=127.0.0.1,127.0.0.4"], ""),
+                             NOT_READY, "^NOT READY: ")
+        self.assertNotIn("\n2. ", report)
+
+    def test_invalid_flags_are_refused_without_a_report(self) -> None:
+        for flags, words in ((["--check=rehearsal"], "needs the emulated card"),
+                             (["--check="], "needs the IP address"),
+                             (["--check=127.0.0.1,host"], "needs the IP address"),
+                             (["--check=192.0.2.7,127.0.0.1"], "address of this machine first"),
+                             (["--check=127.0.0.1,127.0.0.4", "--tls"], "combined with --tls"),
+                             (["--check=127.0.0.1,127.0.0.4", "--seconds=0"], "above 0"),
+                             (["--check=127.0.0.1,127.0.0.4", "--options=x=1"], "--options: ")):
+            with self.subTest(flags):
+                command = Command(self, [PROGRAM, *flags], "")
+                self.assertEqual(command.finish(), (1, ""))
+                self.assertIn(words, command.output)
+
+
+if __name__ == "__main__":
+    unittest.main()
