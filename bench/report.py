@@ -50,13 +50,37 @@ def contestant(workload):
                                             if workload.get(mark))
 
 
+def link_of(workload: dict) -> str:
+    """Returns what carries the messages of a contestant."""
+    name = workload["contestant"]
+    if name.startswith("hawser_rdma"):
+        return "Hawser over emulated RDMA" if workload.get("emulated") else "Hawser over RDMA"
+    if name.startswith("hawser"):
+        return "Hawser over gRPC"
+    return "plain gRPC" if name.startswith("grpc") else "plain TCP"
+
+
 # --- Tables ---
+
+
+def summary_table(results: dict) -> tuple[list[str], list[list[str]]]:
+    """Returns the columns and rows of the contestant with the lowest median on each link."""
+    rows = []
+    for name, cases in workloads(results):
+        fastest: dict[str, dict] = {}
+        for case in sorted(cases, key=lambda case: case["median"]["p50_us"]):
+            fastest.setdefault(link_of(case["workload"]), case)
+        for link, case in fastest.items():
+            median = case["median"]
+            rows.append([name, link, case["workload"]["contestant"], short(median["p50_us"]),
+                         short(median["p99_us"]), f"{median['entries_per_second']:.0f}"])
+    return ["workload", "link", "fastest contestant", "p50 µs", "p99", "entries/s"], rows
 
 
 def latency_table(cases, reference):
     """Returns the columns and rows of latencies and rates."""
     columns = ["contestant", "p50 µs", "min–max", "p90", "p99", "p99.9", "max", "entries/s",
-               "drops", f"p50 ÷ {reference}"]
+               "drops", f"p50 ÷ {reference}", "link"]
     rows = []
     for case in cases:
         median, low, high = case["median"], case["min"], case["max"]
@@ -66,7 +90,7 @@ def latency_table(cases, reference):
             f"{short(low['p50_us'])}–{short(high['p50_us'])}", short(median["p90_us"]),
             short(median["p99_us"]), short(median["p999_us"]), short(high["max_us"]),
             f"{median['entries_per_second']:.0f}", f"{high['drops']:.0f}",
-            case.get("p50_verdict") or "–"])
+            case.get("p50_verdict") or "–", link_of(case["workload"])])
     return columns, rows
 
 
@@ -280,11 +304,12 @@ def html_table(columns, rows):
 def html_page(all_results):
     page = ""
     for results in all_results:
+        page += "<h2>Summary</h2>" + html_table(*summary_table(results))
+        page += "".join(f"<p><strong>{html.escape(text)}</strong></p>"
+                        for text in warnings(results))
         for paragraph in header(results):
             text = html.escape(paragraph.replace("`", ""))
             page += f"<p class=quiet>{text}</p>"
-        page += "".join(f"<p><strong>{html.escape(text)}</strong></p>"
-                        for text in warnings(results))
         page += "".join(rate_plots(results))
         found = distributions(results)
         for name, cases in workloads(results):

@@ -47,6 +47,22 @@ class ReportScriptTest(unittest.TestCase):
                 self.check(results, words)
                 self.check(results_with(), words, is_expected=False)
 
+    def test_each_contestant_has_its_link(self) -> None:
+        for name, link in (("hawser", "Hawser over gRPC"), ("hawser_rdma_shared", "over RDMA"),
+                           ("grpc_batch", "plain gRPC"), ("etcd", "plain TCP")):
+            self.check(results_with(workload={"contestant": name}), link)
+
+    def test_page_begins_with_the_fastest_contestant_of_each_link(self) -> None:
+        results = results_with()
+        results["summary"] = []
+        for name, p50_us in (("hawser", 30), ("hawser_poll", 20), ("hawser_rdma", 5)):
+            one = results_with(workload={"contestant": name, "depth": 1})
+            one["summary"][0]["median"]["p50_us"] = p50_us
+            results["summary"] += one["summary"]
+        self.assertEqual([row[1:3] for row in report.summary_table(results)[1]],
+                         [["Hawser over RDMA", "hawser_rdma"], ["Hawser over gRPC", "hawser_poll"]])
+        self.assertIn("</h1><h2>Summary</h2><table>", report.html_page([results_with()]))
+
     def test_open_loop_of_the_overview_does_not_count_as_a_busy_machine(self) -> None:
         results = results_with(foreign_cores=1, workload={"overview": {"name": "x"}, "rate": 100})
         self.check(results, "not reliable", is_expected=False)
