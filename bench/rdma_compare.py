@@ -220,6 +220,11 @@ def best_and_median(values, metric, best):
     return first, statistics.median(series)
 
 
+def same_rounds(ours: list[dict], theirs: list[dict]) -> list[tuple[dict, dict]]:
+    """Returns the pairs of values of those rounds in which neither was left out."""
+    return [(one, other) for one in ours for other in theirs if one["round"] == other["round"]]
+
+
 def table_lines(table, rows):
     known = {key for values in rows.values() for value in values for key in value}
     metric, unit, best = next(entry for entry in METRICS if entry[0] in known)
@@ -233,7 +238,7 @@ def table_lines(table, rows):
             continue
         numbers = best_and_median(values, metric, best)
         ratio = ratios.of_starts([[ours[metric] / theirs[metric]]
-                                  for ours, theirs in zip(values, reference)])
+                                  for ours, theirs in same_rounds(values, reference)])
         verdict = ratio.verdict() if ratio and values is not reference else ""
         lines.append(f"| {row} | {numbers[0]:.4g} | {numbers[1]:.4g} | {verdict} | {len(values)} |")
     return lines + [""]
@@ -278,6 +283,7 @@ def main():
     print(f"TCP uses {'the wire' if on_wire else 'the loopback device'}", flush=True)
     plan = [entry for entry in contestants(options) if options.only in entry[0]]
     results = {}
+    left_out = []
     for table, row, _ in plan:
         results.setdefault(table, {}).setdefault(row, [])
     for number in range(options.rounds):
@@ -285,17 +291,21 @@ def main():
             try:
                 value = measure()
             except (Failed, subprocess.TimeoutExpired, OSError, IndexError, ValueError) as error:
-                print(f"round {number + 1}: {table}: {row}: {error}", file=sys.stderr, flush=True)
+                left_out.append(f"round {number + 1}: {table}: {row}: {error}")
+                print(left_out[-1], file=sys.stderr, flush=True)
                 continue
-            results[table][row].append(value)
+            results[table][row].append({**value, "round": number + 1})
         print(f"round {number + 1}/{options.rounds} done", file=sys.stderr, flush=True)
         if options.json:
             with open(options.json, "w", encoding="utf-8") as file:
                 json.dump({"schema_version": 1, "benchmark": "rdma_compare",
                            "command": " ".join(sys.argv), "tcp_on_wire": on_wire,
-                           "rounds": number + 1, "results": results}, file, indent=1)
+                           "rounds": number + 1, "results": results, "left_out": left_out},
+                          file, indent=1)
     for table, rows in results.items():
         print("\n".join(table_lines(table, rows)))
+    for reason in left_out:
+        print(f"Left out: {reason}")
     return 0 if all(values for rows in results.values() for values in rows.values()) else 1
 
 
