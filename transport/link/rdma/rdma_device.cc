@@ -113,7 +113,9 @@ void HostMemory::Unregister(Device* device, int place) {
 }
 
 absl::Status VerbsError(absl::string_view name, int error) {
-  const bool locked = name == kRegisterMemory && IsOverLockLimit(error);
+  const bool is_queue = name == kCreateCompletionQueue || name == kCreateQueuePair;
+  const bool locked =
+      is_queue ? error == ENOMEM : name == kRegisterMemory && IsOverLockLimit(error);
   return absl::ResourceExhaustedError(
       absl::StrCat("cannot ", name, ": ", std::strerror(error),
                    locked ? "; raise the limit of locked memory (ulimit -l)" : ""));

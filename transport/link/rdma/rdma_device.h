@@ -161,7 +161,10 @@ class RdmaDevice {
   HostRegions host_regions_;
 };
 
+// The calls that lock memory. The queues of a card are locked, too.
 inline constexpr char kRegisterMemory[] = "register memory";
+inline constexpr char kCreateCompletionQueue[] = "create a completion queue";
+inline constexpr char kCreateQueuePair[] = "create a queue pair";
 
 // Returns true if the limit of locked memory can have caused this errno of a registration.
 inline bool IsOverLockLimit(int error) {

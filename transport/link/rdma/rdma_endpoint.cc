@@ -63,9 +63,9 @@ absl::Status RdmaEndpoint::Open(RdmaDevice* device, uint32_t receive_slots) {
   if (channel_ == nullptr) return VerbsError("create a completion channel", errno);
   const int requests = static_cast<int>(options_.receive_slots + options_.send_slots);
   queue_ = verbs_->CreateCq(device->context(), requests, channel_);
-  if (queue_ == nullptr) return VerbsError("create a completion queue", errno);
+  if (queue_ == nullptr) return VerbsError(kCreateCompletionQueue, errno);
   if (const int error = CreateQueuePair(); error != 0) {
-    return VerbsError("create a queue pair", error);
+    return VerbsError(kCreateQueuePair, error);
   }
   if (const int error = PostAllReceives(); error != 0) return VerbsError("post receives", error);
   return absl::OkStatus();

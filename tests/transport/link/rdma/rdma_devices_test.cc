@@ -49,7 +49,8 @@ class ScriptedNic final : public FakeNic {
   int CreateQp(rdma_cm_id* id, ibv_pd* pd, ibv_qp_init_attr* attributes) override {
     ++queue_pair_attempts;
     EXPECT_EQ(attributes->qp_type, IBV_QPT_RC);
-    const int error = FakeNic::CreateQp(id, pd, attributes);
+    const int error =
+        queue_pair_error != 0 ? queue_pair_error : FakeNic::CreateQp(id, pd, attributes);
     if (error != 0) attributes->cap = {};
     return error;
   }
@@ -80,6 +81,7 @@ class ScriptedNic final : public FakeNic {
   int channel_error = 0;
   ibv_port_state port_state = IBV_PORT_ACTIVE;
   int bind_error = 0;
+  int queue_pair_error = 0;
   std::string obstacle;
 
   int looks = 0;
@@ -394,6 +396,15 @@ TEST_F(RdmaDevicesTest, ShutdownReportsDeviceThatDoesNotRespond) {
   EXPECT_EQ(log_,
             Lines{"error rdma: a device does not respond; its links are closed when it does"});
   EXPECT_TRUE(pair_.NothingLeft());
+}
+
+TEST_F(RdmaDevicesTest, QueuePairBeyondTheLimitOfLockedMemoryNamesTheRemedy) {
+  nic_->queue_pair_error = ENOMEM;
+  pair_.Open();
+  ASSERT_TRUE(pair_.Dial());
+  pair_.RunFor(5000);
+  EXPECT_TRUE(absl::StrContains(pair_.a.user.down_text, "cannot create a queue pair"));
+  EXPECT_TRUE(absl::StrContains(pair_.a.user.down_text, "ulimit -l")) << pair_.a.user.down_text;
 }
 
 TEST_F(RdmaDevicesTest, AcceptorWithoutResourcesRejectsRequest) {
