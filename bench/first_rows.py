@@ -1,4 +1,4 @@
-"""Measures the rows of bench/first_table.py."""
+"""Measures the rows of bench/first_table.py. Each function describes its workload and baseline."""
 
 import json
 import os
@@ -178,12 +178,17 @@ def _commit_row(programs: Path, name: str, contestants: tuple[str, str], turns_p
 
 
 def commit_time(programs: Path) -> list[Row]:
+    """The median time until one follower has acknowledged an entry of 64 bytes, without a Raft.
+
+    Both nodes poll, each on its own core, and so do those of the baseline over gRPC on loopback.
+    """
     return [_commit_row(programs, "commit in us, emulated RDMA, polled", ("hawser_rdma", "hawser"),
                         1, "--depth=1", "--followers=1", "--placement=spin", "--seconds=0.1",
                         "--rounds=7")]
 
 
 def raft_thread_commit_times(programs: Path) -> list[Row]:
+    """The same for three members with TLS, whose Rafts have threads that wait in Poll."""
     busy, occasional = (
         _commit_row(programs, f"commit in us, RDMA, TLS, {words}",
                     ("hawser_rdma_shared", "hawser_shared"), 5, load, "--tls", "--entry_bytes=256",
@@ -197,6 +202,10 @@ def raft_thread_commit_times(programs: Path) -> list[Row]:
 
 
 def raft(clients: int, programs: Path) -> list[Row]:
+    """Clusters of two members of C-Raft take turns committing entries of 128 bytes.
+
+    The baseline is the stock transport, with a second stock cluster as the control.
+    """
     card = _card_for_polling(programs)
     own, hawser = (Program(programs, _member(programs), each) for each in ("own", "hawser"))
     comparison = turns.Comparison(
@@ -215,6 +224,10 @@ def raft(clients: int, programs: Path) -> list[Row]:
 
 
 def fallback(programs: Path) -> list[Row]:
+    """The median pause of C-Raft's commits when the emulated card is cut.
+
+    The baseline has rdma_silent_ms=0, so that only keepalives notice the cut.
+    """
     def cuts(*flags: str) -> Any:
         return _json_of(sys.executable, SITUATIONS / "fallback.py", "libraft", programs,
                         _member(programs), f"--card={_card(programs)}", f"--cuts={FAULTS}", *flags)
@@ -228,6 +241,10 @@ def fallback(programs: Path) -> list[Row]:
 
 
 def crash(programs: Path) -> list[Row]:
+    """The median wait of the surviving servers' clients when C-Raft's leader is killed.
+
+    Hawser has fast_election=direct. The stock transport waits for its election timeout of 1 s.
+    """
     waits = _json_of(sys.executable, SITUATIONS / "crash.py", _member(programs),
                      f"--faults={FAULTS}")
     return [compared("C-Raft pause in ms, kill -9", "stock transport",
@@ -235,6 +252,10 @@ def crash(programs: Path) -> list[Row]:
 
 
 def gap(programs: Path) -> list[Row]:
+    """The median time from the start of an outage of C-Raft's leader until a write succeeds.
+
+    The leader's packets are dropped for GAP_MS. Hawser has fast_election=on.
+    """
     _need_network("routing", "echo 1 > /proc/sys/net/ipv4/ip_forward; ip rule add table 79")
     cells = _json_of(sys.executable, SITUATIONS / "failover.py", "gaps", "libraft", programs,
                      _member(programs), "leader", "--variants=on,own", f"--faults={FAULTS}",
@@ -263,6 +284,11 @@ def _replicate(programs: Path, metric: str, *flags: str,
 
 
 def rates(programs: Path) -> list[Row]:
+    """A leader replicates to two followers behind one link, with 256 entries of 64 bytes in flight.
+
+    A gain comes from shorter headers, so it shrinks with larger entries. All members share one
+    core, which can be the limit on 1 Gbit/s.
+    """
     _need_slow_links()
     rows, limits = [], []
     for mbit, link in LINKS.items():
@@ -292,6 +318,11 @@ def orders(size: int) -> bytes:
 
 
 def compression(programs: Path) -> list[Row]:
+    """A leader replicates entries of 512 bytes on a link of 10 Mbit/s, with compression=stream.
+
+    The entries are parts of generated orders in JSON, and rarely repeat within the last 2 MiB,
+    against which the link compresses. TCP with a zstd stream sends about as few bytes as Hawser.
+    """
     _need_slow_links()
     with tempfile.NamedTemporaryFile() as records:
         records.write(orders(ORDERS_BYTES))
@@ -305,6 +336,12 @@ def compression(programs: Path) -> list[Row]:
 
 
 def shared_path(programs: Path) -> list[Row]:
+    """A leader sends entries of 64 KiB to one follower for 6 s, beside another TCP flow.
+
+    The emulated path has 50 Mbit/s, a round trip of 30 ms and a queue of 30 ms. The other flow
+    takes what it can, and all use CUBIC. An equal share is about 3 MB/s. The figure is the median
+    of five runs, which vary widely.
+    """
     _need_network("tun device, routing or CUBIC",
                   "ip tuntap add mode tun; echo 1 > /proc/sys/net/ipv4/ip_forward; ip link set lo "
                   "up; ip rule add table 78; ip route add default dev lo congctl cubic")
@@ -330,6 +367,12 @@ def heartbeat_row(mbit: int, outputs: list[str]) -> Row:
 
 
 def heartbeats(programs: Path) -> list[Row]:
+    """The median round trip of a heartbeat while snapshots fill the link.
+
+    The baseline is a second TCP connection, as in etcd and hashicorp/raft. Its heartbeats wait
+    longer with CUBIC than with BBR. They would not wait for the data at all if the link had a queue
+    for each connection, as with fq_codel.
+    """
     _need_slow_links()
     rows = []
     for mbit in LINKS:
@@ -342,6 +385,11 @@ def heartbeats(programs: Path) -> list[Row]:
 
 
 def cpu_time(depth: int, programs: Path) -> list[Row]:
+    """The CPU time of a leader and two followers on one core, beside that of plain TCP.
+
+    The network is no limit and nothing fails, so this is what Hawser's flow control, accounting and
+    HTTP/2 cost.
+    """
     series, _ = _replicate(programs, "cpu_seconds_per_million_entries", "--contestants=hawser,tcp",
                            f"--depth={depth}", "--seconds=0.01", "--rounds=3", "--turns=20")
     return [compared(f"CPU us per entry, {depth} in flight", "plain TCP",

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures and prints the table of tools/benchmark. docs/benchmarking.md describes the rows.
+"""Measures and prints the table of tools/benchmark. first_rows.py describes the rows.
 
     bench/first_table.py DIRECTORY [--all-rows]    # DIRECTORY has the programs that CMake has built
 
@@ -26,7 +26,7 @@ RDMA is an emulated card, which shows Hawser's own time and not that of hardware
 C-Raft has two members with a core each, rdma_spin_us_max=500, and its log in memory. For an
 outage or a crash, it has fast_election. Neither option is the default. The other rows have no
 Raft. Each row shows its median round, and a difference within the noise is "not resolved".
-docs/benchmarking.md describes each row, and --help the other runs."""
+bench/first_rows.py describes each row, and --help the other runs."""
 
 
 def rounded(value: float) -> str:

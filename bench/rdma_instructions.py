@@ -2,7 +2,41 @@
 """Counts the instructions for a request and its response in Hawser and in other RDMA libraries.
 
 Builds the programs of bench/rdma_libraries, and runs them on soft-RoCE in tools/rdma_vm. Use it
-through `tools/benchmark_rdma instructions`. See docs/internals/benchmarks.md.
+through `tools/benchmark_rdma instructions`.
+
+All libraries run under one program, because their own benchmarks differ in traffic and in how they
+wait. A client sends requests of 64 bytes, 4 KiB or 1 MiB over one connection, with at most 1, 8 or
+64 in flight. The server sends a response for each: 16 bytes, or Hawser's kAppResp. Neither process
+reads the payload. Both sleep when they have no work, and share one CPU. They use SCHED_BATCH, so a
+wake-up does not preempt the sender. A cell is the mean after a warm-up. With 1 MiB and 64 in
+flight, it covers a single burst of 64 requests. A plugin of QEMU counts every instruction.
+
+The tables:
+  user space   The library, the calling program, libc, libibverbs and its soft-RoCE provider.
+  all          Also the kernel: system calls, the scheduler, and the emulated device with its
+               copies, checksums and IP stack.
+  entries      System calls, page faults and interrupts of user code. Soft-RoCE needs a system call
+               to post sends and to arm a queue, which hardware does not.
+  packets      Packets in both directions, with acknowledgements. The MTU is 4 KiB.
+
+A card does most of the kernel's part in hardware, so the first table is the better guide to CPU
+cost. The second mostly follows the number of packets. The command warns if the machine's clock and
+the count differ by more than a twentieth, which means that both processes have waited for a timer.
+
+The columns:
+  Hawser       An append with one entry from ordinary memory, with a Hold and Poll. The options are
+               the defaults without TLS, except for link_policy=rdma and rdma_spin_us_max=0.
+  in place     The entry is in payload_pool(), which saves a copy, and rdma_slot_bytes is 65536.
+  raw verbs    A SEND for each message, as in perftest's ib_send_lat -e. Every 64th is signaled.
+  rsockets     Blocking calls, buffers of 2 MiB, and a polling time of 0.
+  libfabric    FI_EP_MSG over verbs, with fi_cq_sread.
+  UCX          Active messages over rc_verbs. It polls once more after ucp_worker_arm, as soft-RoCE
+               requires. Its faster transports need an NVIDIA card.
+
+The columns do not provide the same service. Raw verbs and libfabric have no flow control here, and
+post every receive with room for the largest message. rsockets has flow control, but no message
+boundaries. UCX and Hawser have both. Raw verbs, libfabric and UCX receive all large messages into
+one buffer, which a log could not do.
 """
 
 import argparse

@@ -10,6 +10,10 @@
 #include "google/protobuf/stubs/common.h"
 #include "grpcpp/grpcpp.h"
 
+// grpc_batch is the fair baseline for gRPC. grpc_sync, grpc_sync_hint and grpc_callback send one
+// gRPC message for each Raft message, as a Raft without batches does. The bytes of grpc_bytes are
+// neither encoded nor copied, which shows the cost of gRPC itself.
+
 namespace hawser::bench {
 
 std::vector<Contestant> LibraryContestants() {

@@ -4,7 +4,15 @@
 //     bazel run --config=opt //bench/groups
 //
 // Each round of each row has new processes, and the tables have the medians of the rounds.
-// docs/internals/benchmarks.md describes the cases.
+//
+//   dead_peer   Each group sends heartbeats once in a second. The event loop's CPU time is measured
+//               before and after one peer is killed.
+//   election    The event loop pauses while each group sends a vote and an append to two followers.
+//   overload    The rate of heartbeats grows until less than 95 % get a response. That is the
+//               capacity, and four times as much is then offered.
+//   churn       Each group sends heartbeats ten times in a second, and all groups are replaced 20
+//               times. Until the codec reuses idle slots, which takes some seconds, the heartbeats
+//               of new groups are longer.
 
 #include <sys/mman.h>
 

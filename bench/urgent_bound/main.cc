@@ -1,6 +1,14 @@
 // bench/urgent_bound: measures how long a heartbeat takes over a link of a given rate, without and
-// with other traffic. Compares Hawser with a second TCP connection for heartbeats. See
-// docs/internals/benchmarks.md.
+// with other traffic. Compares Hawser with a second TCP connection for heartbeats.
+//
+// A heartbeat leaves every 2 ms, while snapshots or appends (--loads) fill a link between two
+// network namespaces. The baseline two_tcp sends heartbeats on a connection of their own, with the
+// system's congestion control and no tuning. With fifo, they wait behind 16 MiB in one gRPC stream.
+//
+// Hawser's heartbeat waits for unacknowledged data (transport/stream/send_policy.h), for one frame,
+// and for the data in its own write. The column "target p99" allows 192 KiB for these with
+// snapshots, 704 KiB with appends, and 896 KiB with both. On a fast link, compression (hawser_zstd)
+// can delay heartbeats, because it keeps the cores busy.
 
 #include <unistd.h>
 

@@ -11,6 +11,10 @@
 //
 // Processes with the same directory reach each other, also across network namespaces. All
 // functions are thread-safe.
+//
+// Outside the strict mode, the card copies a frame inside the calls that send and poll it, and the
+// sender makes the system call that notifies the receiver. The card then checks no memory keys, its
+// completion queues cannot overrun, and a send fails at once if no receive request is posted.
 
 #include <cstdint>
 
@@ -30,15 +34,22 @@ const char* LibraryPath();
 // Makes the card of this process as strict as hardware may be, as HAWSER_CARD_STRICT=1 does. It
 // then reads and completes sends late, overwrites the memory of receive requests, and ignores
 // SetDelay. It aborts if a key is wrong, a queue overflows, a resource is destroyed while in use,
-// or the memory of a send changes before its completion. REQUIRES: the process has no queue pair.
+// or the memory of a send changes before its completion. It also aborts on what verbs allow but
+// Hawser must avoid: a missing receive request, an empty segment, and a completion queue that is
+// smaller than its queue pair. Frames are up to 0.2 ms late and completions up to 2 ms, but all
+// posted frames are transmitted before a disconnect. REQUIRES: the process has no queue pair.
 void SetStrict(bool strict);
 
 // --- Switches, which apply to all processes of the directory. REQUIRES: there is a card. ---
+//
+// A program can also overwrite the file "switches" in the directory. It holds the arguments of
+// SetFault, SetDelay and HoldTimers, as three numbers of 32 bits in the machine's byte order.
 
 // A thread that takes a notification waits for the rest of the delay, so delays must be short.
 inline constexpr uint32_t kDelayNsMax = 100'000;
 
-// Sets the time from a send to its arrival. REQUIRES: `ns` is at most kDelayNsMax.
+// Sets the time from a send to its arrival. A delay that is shorter than the receiver's wake-up has
+// no visible effect. REQUIRES: `ns` is at most kDelayNsMax.
 void SetDelay(uint32_t ns);
 
 // Cuts or repairs the wire. While it is cut, connections cannot be made, and frames are lost
@@ -51,7 +62,7 @@ enum class Fault : uint32_t {
   kNone = 0,
   kCut = 1,  // See SetCut.
   // Only one direction of each connection is cut. Frames in the other direction arrive, but their
-  // sends get no acknowledgement, and fail after half a second.
+  // sends get no acknowledgement, and fail after half a second. The dialer has the lower node id.
   kCutFromDialer = 2,
   kCutToDialer = 3,
   kErrors = 4,       // Each send fails at once, and connections cannot be made.

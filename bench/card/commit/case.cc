@@ -84,7 +84,7 @@ absl::StatusOr<Case> ParseCase(absl::string_view text) {
   for (const absl::string_view setting : absl::StrSplit(text, ',')) {
     if (Apply(setting, &parsed)) continue;
     return absl::InvalidArgumentError(
-        absl::StrCat("\"", setting, "\" is not a valid setting; see docs/benchmarking.md"));
+        absl::StrCat("\"", setting, "\" is not a valid setting; see bench/card/commit/case.h"));
   }
   if (absl::Status status = Check(parsed); !status.ok()) return status;
   return parsed;

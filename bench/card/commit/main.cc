@@ -1,5 +1,6 @@
-// Measures Hawser's own time for a commit, on the card in shared memory. docs/benchmarking.md
-// describes the method and the cases.
+// Measures Hawser's own time for a commit, on the card in shared memory. Each round has new
+// processes, and the figures are medians. The leader has the first core, and the followers have the
+// next ones. The counts of system calls lack those that locks make. case.h describes the cases.
 
 #include <cerrno>
 #include <cstdint>
@@ -22,7 +23,7 @@
 
 ABSL_FLAG(std::string, cases, "",
           "Cases to measure instead of the usual ones, separated by blanks, such as "
-          "'loop=edge,gap_us=20 loop=edge,gap_us=20,grpc' (docs/benchmarking.md).");
+          "'loop=edge,gap_us=20 loop=edge,gap_us=20,grpc' (bench/card/commit/case.h).");
 ABSL_FLAG(int, rounds, 7, "How often each case is measured. The cases take turns.");
 ABSL_FLAG(double, seconds, 0.2, "The duration of one measurement.");
 ABSL_FLAG(uint32_t, delay_ns, 0, "The time that a frame takes on the card, one way.");
