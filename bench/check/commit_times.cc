@@ -79,8 +79,9 @@ absl::StatusOr<std::vector<Measurement>> TakeTurns(const CheckPlan& plan,
 // Returns the median times on one link, and how many turns were left out.
 absl::StatusOr<std::string> TimesText(const CheckPlan& plan, const Workload& workload) {
   const absl::StatusOr<std::vector<Measurement>> turns = TakeTurns(plan, workload);
-  if (!turns.ok())
+  if (!turns.ok()) {
     return Fault(absl::StrCat(workload.contestant(), ": ", turns.status().message()));
+  }
   std::vector<double> p50_us;
   std::vector<double> p99_us;
   std::vector<double> foreign_cores;

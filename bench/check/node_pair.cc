@@ -71,8 +71,9 @@ absl::Status NodePair::Exchange(int node, const std::string& request) {
   if (!state.error().empty()) {
     return NotReady(absl::StrCat(NodeText(node), " cannot start: ", state.error()));
   }
-  if (!state.wrong().empty())
+  if (!state.wrong().empty()) {
     return Fault(absl::StrCat("at ", NodeText(node), ", ", state.wrong()));
+  }
   return absl::OkStatus();
 }
 

@@ -341,8 +341,9 @@ class RaftNetworkBacklogTest : public RaftNetworkClusterTest {
     ASSERT_TRUE(RunUntil([&] { return member(3).state.size() > 2 * kEntryBytes; }));
     size_t written = member(3).state.size();
     EXPECT_TRUE(RunUntil([&] {
-      for (; written + 2 * kEntryBytes < member(3).state.size(); written += 2 * kEntryBytes)
+      for (; written + 2 * kEntryBytes < member(3).state.size(); written += 2 * kEntryBytes) {
         Write();
+      }
       for (int i = 0; i < reads_per_round; ++i) leader().OnHeartbeatResponse(3);
       return member(3).state.size() == leader().state.size();
     }));

@@ -128,8 +128,9 @@ int64_t SearchPromises::OldestReplacedNs(uint64_t id) const {
   int64_t sent_ns = items_[id].sent_ns;
   for (uint64_t older = id; older-- > 0;) {
     const Item& item = items_[older];
-    if (item.type != Type::kUrgent || item.account != items_[id].account || !item.accepted)
+    if (item.type != Type::kUrgent || item.account != items_[id].account || !item.accepted) {
       continue;
+    }
     if (item.delivered || !item.must_arrive) break;
     sent_ns = item.sent_ns;
   }

@@ -87,7 +87,7 @@ class Snapshots {
     snapshot->further = FurtherFieldsIn(view);
     snapshot->metadata = std::string(view.snapshot->metadata);
     incoming_ = snapshot;
-    auto finished = [this, snapshot](std::string data, ContentWriter::Done done) mutable {
+    auto finished = [this, snapshot](std::string&& data, ContentWriter::Done done) mutable {
       snapshot->data = std::move(data);
       snapshot->done = std::move(done);
       inbox_->Put([&](Arrivals<Message>& arrivals) { arrivals.snapshot.swap(snapshot); });

@@ -310,6 +310,7 @@ class RaftNetwork : private hawser::RaftHandler {
     snapshot->message = Fields::CopyOf(view);
     snapshot->metadata = std::string(view.snapshot->metadata);
     incoming_ = snapshot;
+    // NOLINTNEXTLINE(performance-unnecessary-value-param): `data` is moved.
     auto finished = [this, snapshot](std::string data, hawser::ContentWriter::Done done) mutable {
       snapshot->data = std::move(data);
       snapshot->done = std::move(done);
