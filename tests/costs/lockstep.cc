@@ -120,8 +120,12 @@ int main(int argc, char** argv) {
   std::thread(pause).detach();  // With one thread, libc would leave out its atomic instructions.
   lockstep::Check(argc == 2, "the argument is the name of a variant");
   lockstep::Cluster cluster(argv[1]);
-  for (const auto& [depth, batch] : {std::pair{1, 1}, {256, 1}, {256, 16}}) {
-    cluster.Count(argv[1], depth, batch);
-  }
+  const auto count = [&] {
+    for (const auto& [depth, batch] : {std::pair{1, 1}, {256, 1}, {256, 16}}) {
+      cluster.Count(argv[1], depth, batch);
+    }
+  };
+  // A poller reads its priority in every 256th call. Those of a new thread are always the same.
+  absl::EndsWith(argv[1], "shared") ? std::thread(count).join() : count();
   _exit(0);
 }
