@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <utility>
 
+#include "absl/base/attributes.h"
 #include "absl/base/optimization.h"
 #include "base/ring.h"
 #include "codec/message_view.h"
@@ -102,7 +103,7 @@ class InFlightLane {
  private:
   static constexpr size_t kKeptRuns = 256;
 
-  [[gnu::noinline]] void PushOpen() {
+  [[gnu::noinline]] ABSL_ATTRIBUTE_HOT void PushOpen() {
     runs_tally_.Add(open_.tally);
     runs_.push_back(open_);
     open_ = InFlightMessages();

@@ -56,7 +56,7 @@ ABSL_ATTRIBUTE_HOT void SendMemory::Free(char* data) {
 
 ABSL_ATTRIBUTE_HOT Hold SendMemory::Keep(char* data) {
   ++BlockOf(data)->holds;
-  const auto release = [](void* argument) {
+  const auto release = [](void* argument) ABSL_ATTRIBUTE_HOT {
     char* const kept = static_cast<char*>(argument);
     BlockOf(kept)->memory->Free(kept);
   };
