@@ -6,6 +6,9 @@ package rafthttp
 // message takes both, so none arrives twice. Messages can overtake each other when the way changes,
 // as they do between the streams and the pipeline of etcd's transport.
 //
+// If a proxy refuses the upgrade, the pause between retries grows until it is between 1 and 2 s. A
+// snapshot for a newly connected member waits up to 2 s for the link, and otherwise takes etcd's transport.
+//
 // etcd's transport keeps its connections, probes and metrics, so its alerts fire as without Hawser.
 // Its methods can wait for its goroutines, and must not be called with peerTable.mu.
 

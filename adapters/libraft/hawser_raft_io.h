@@ -39,14 +39,33 @@
  *
  * If a write of its log, its term, its vote or its leader's snapshot fails, a server logs the
  * reason and closes its streams. Its open requests end with RAFT_LEADERSHIPLOST, and can still be
- * committed by the next leader. See hawser_raft_io_failure. With libraft 0.22, a server that cannot
- * create a segment or a snapshot stays in its cluster, and its writes wait. raft_close gives up
- * such a write when it has waited for 6 s. The server leaves if it lacks descriptors for a minute.
+ * committed by the next leader. The comment of hawser_raft_io_failure lists the cases, and those in
+ * which the server waits for its disk instead.
  *
  * If raft_uv has failed to close a segment and would load it at wrong indexes, raft_init changes no
  * file and returns RAFT_CORRUPT. Keep its directory, remove the server from the configuration, and
  * add it again with an empty directory. The leader of libraft 0.22 would otherwise rely on the old
  * log.
+ *
+ * A truncation or a snapshot can remove the evidence of such a segment, so the adapter first marks
+ * the current segment with a temporary hard link, mark-N-INDEX. Writes wait until raft_uv has
+ * closed all full segments, and the server leaves its cluster if that takes a minute. A running
+ * server also looks for such a segment once a second while it writes, and leaves if it finds one.
+ * These checks run on the server's loop, so a file system that hangs also delays its heartbeats.
+ * raft_start removes the segments that an interrupted installation of a snapshot has left.
+ *
+ * The check in raft_init has these limits, because an open segment contains no index:
+ * - A directory has no marks if the stock transport wrote it, or if its file system had no room or
+ *   no support for the link. The check then judges by the names, terms and modification times of
+ *   the files. It can miss a segment that was left open within the last seconds of writing, if a
+ *   truncation or a snapshot followed, unless the server has reported that failure.
+ * - In a copy of a killed server's directory that has lost the times or the links of the files, the
+ *   check can miss damage, or in rare cases refuse a sound log.
+ * - After a kill, the check can also refuse a sound log if the clock was set back while the disk
+ *   was full, or if libraft 0.15 had failed to create a segment and was just closing the one before
+ *   it.
+ * - If a server has already started from a damaged log without this check, its files look sound.
+ *   Only a comparison of the servers' data shows the difference.
  *
  * Snapshots. The leader and the follower each hold a snapshot in memory once, in addition to what
  * raft_uv needs to compress it. A transfer ends only if it makes no progress for libraft's
@@ -107,12 +126,23 @@ int hawser_raft_io_init(struct raft_io* io, struct uv_loop_s* loop, const char* 
  * Like raft_uv, `io` initializes, starts and closes `transport`, uses its field `data`, and frees
  * its streams with raft_free. The streams must be TCP or Unix sockets that work in both directions.
  * `transport` must live until the callback of raft_close, which waits for its open connects.
+ *
+ * An address can be any text of up to 228 bytes without commas or control characters. The status
+ * shows it as app://ID@ADDRESS. A server dials the address that the other one has passed to
+ * raft_init.
+ *
+ * With Hawser, followers also dial each other. If N other servers have the role RAFT_VOTER or
+ * RAFT_STANDBY, expect up to 2N + 2 pending calls of `connect`: two for each of them, and two for
+ * all servers with the role RAFT_SPARE together. If `connect` blocks in libuv's thread pool, a
+ * UV_THREADPOOL_SIZE of 2N + 6 therefore leaves four threads for the disk.
+ *
  * Returns 0, or RAFT_INVALID with a description in io->errmsg. */
 int hawser_raft_io_set_transport(struct raft_io* io, struct raft_uv_transport* transport);
 
 /* Sets an option of transport/options.h by its name, such as "rdma_listen_address" or "spin_us",
  * from the text that hawser_create would take. Call it before raft_init, which checks whether the
- * options work together. Returns 0, or RAFT_INVALID with a description in io->errmsg. */
+ * options work together. It cannot set node_id, options that exist only in C++, or options that
+ * exist only for hawser_create. Returns 0, or RAFT_INVALID with a description in io->errmsg. */
 int hawser_raft_io_set_option(struct raft_io* io, const char* name, const char* value);
 
 /* Sets the options fast_election ("off", "on" or "direct") and peer_suspect_ms (0: the default),
@@ -133,7 +163,49 @@ int hawser_raft_io_start_admin(struct raft_io* io, const char* options);
 
 /* Returns NULL, or why the disk of `io` has failed. Such a server takes no part in its cluster any
  * more: close it, and start it again when the disk works. The text is valid until
- * hawser_raft_io_close. Also works for a raft_io of the C++ interface. */
+ * hawser_raft_io_close. Also works for a raft_io of the C++ interface.
+ *
+ * After a failure, raft_apply returns RAFT_NOTLEADER. raft_state is RAFT_UNAVAILABLE with libraft
+ * 0.15, and RAFT_FOLLOWER without a leader with 0.22.
+ *
+ * raft_uv writes its log to segment files, which it prepares in advance. With both versions of
+ * libraft, a server leaves its cluster in these cases:
+ * - A write of its log, its term or its vote fails.
+ * - It cannot close a segment, or has no room to truncate its log.
+ * - It has no free descriptor when it stores a term or a vote, or completes its leader's snapshot.
+ * - The kernel refuses to begin a write (io_submit). raft_close may then never finish inside
+ *   raft_uv, so do not wait for it without a time limit.
+ *
+ * With libraft 0.15:
+ * - If no new segment can be created, as on a full disk, the server leaves when its prepared
+ *   segments are full. It does the same if a new segment is created but not synced, as when that
+ *   segment takes the last descriptor.
+ * - It leaves if it has no free descriptor when it moves to a prepared segment.
+ * - If it has no free descriptor when it begins a truncation or a snapshot, it waits for one, and
+ *   leaves if that takes a minute.
+ * - If it has no room for a snapshot of its own, it logs the error, keeps its log, and tries again.
+ * - It leaves if it has no room for the leader's snapshot.
+ *
+ * With libraft 0.22:
+ * - If no new segment can be created, the server waits when its prepared segments are full.
+ * - A new segment that is created but not synced blocks all retries of raft_uv. The server leaves
+ *   after about a minute in which its writes wait, or its reserve is below
+ *   raft_set_capacity_threshold.
+ * - If it has no free descriptor when it moves to a prepared segment, or begins a truncation or a
+ *   snapshot, it waits until four descriptors have been free for 2 s, and leaves if that takes a
+ *   minute. With segments above 21 MiB, every append needs these descriptors. Over the stock
+ *   transport, three can suffice. A server whose clients keep using up its descriptors therefore
+ *   stores almost nothing, because each attempt to close a segment could damage its log.
+ * - It leaves if it has no free descriptor to complete a snapshot of its own.
+ * - If it has no room for a snapshot of its own, it tries again silently. Meanwhile, entries that
+ *   overwrite the end of its log wait for up to 6 s.
+ * - It waits if it has no room for the leader's snapshot.
+ *
+ * While a server waits, this function returns NULL. The server stays in its cluster, tries again at
+ * least every 5 s, and catches up when the disk works again. After 6 s, it logs "writes are waiting
+ * for the disk", and raft_close no longer waits for those writes. A leader that waits keeps
+ * leading, and commits while the other voters form a majority. It keeps all new entries in memory
+ * until it has stored them. */
 const char* hawser_raft_io_failure(struct raft_io* io);
 
 /* Frees the resources of `io`. Call it inside or after the callback of raft_close, or right after

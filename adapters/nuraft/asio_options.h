@@ -7,7 +7,8 @@
 // - write_req_meta_, read_req_meta_, write_resp_meta_, read_resp_meta_,
 //   invoke_req_cb_on_empty_meta_ and invoke_resp_cb_on_empty_meta_. The callbacks can run on the
 //   thread of the transport, and must not block. If one refuses a message, the request ends with an
-//   error, and the connection stays open.
+//   error, and the connection stays open. read_req_meta_ checks each incoming request, even on a
+//   connection that this server has opened.
 // - custom_resolver_, which also needs listen_address. Requests to a server that is not connected
 //   call it, at most four times a second, and again if it has not responded after 2 s.
 //   NuRaftMigration adds the distance of the ports to its result, and opens NuRaft's port that far

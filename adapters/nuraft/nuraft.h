@@ -101,6 +101,8 @@ namespace hawser {
 //   delays their commits.
 // - If you remove a server and add it again while earlier appends to it still have no response, you
 //   may have to call add_srv twice.
+// - memory_bytes_max does not count requests of up to 1 KiB, so only calls_max limits them. This
+//   adapter sets calls_max to 65536 by default.
 //
 // Threads: every method can be called on any thread. NuRaft handles appends, votes and responses on
 // the thread that polls the Transport, which saves two context switches for each. If that takes

@@ -1,6 +1,24 @@
 """Compares what an entry costs in the installed libraries with the table of this directory.
 
-With --write, replaces the table. CONTRIBUTING.md describes its rows.
+With --write, replaces the table. Each table holds for one kind of processor, compiler and C
+library. Without a table for this machine, the test prints the counts and is skipped.
+
+A leader and two followers run in turns, on a frozen clock, so that each run executes the same
+instructions. Callgrind counts instructions, indirect branches, atomics, clock reads, system calls
+and allocations for each entry of 64 bytes, including the work of libraries such as OpenSSL.
+callgrind.py lists the system calls that count, and the code that is left out.
+
+A row such as c/16x16/leader names the variant, the appends in flight, the entries in each, and the
+member that is counted. The members of the variants use:
+
+- c++: Transport::Poll, over gRPC on loopback
+- thread, other_thread: the event loop's own thread; the leader sends from a callback, or from
+  another thread
+- tls, card: Poll, with TLS or over the emulated RDMA card, whose own code is not counted
+- card_thread, card_tls: the card, and a leader that sends from another thread, or encrypted frames
+- shared, card_shared: Poll in LoopMode::kShared, over gRPC or the card; the leader sends between
+  two calls
+- c, c_turn: the C interface with hawser_borrow, or with hawser_turn as Go and Rust do
 """
 
 import os

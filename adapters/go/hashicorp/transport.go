@@ -119,6 +119,12 @@ var errClosed = &hawser.CallError{Status: hawser.Unavailable, Text: "the transpo
 // that responds with the expected ServerID. The status shows a server that a leader has never
 // reached, or whose address is outdated, with hawser.IDOf of its address.
 //
+// Give each server's certificate a distinct node id, which need not match its ServerID. Without
+// certificates, each server needs a distinct address, even behind a sidecar.
+//
+// Compared with NewOver, the first request needs more round trips, and VerifyLeader is slower, because
+// each heartbeat passes from Hawser's event loop to a goroutine.
+//
 // The options merge_runs and message_entries_max have no effect here, and cause a warning.
 func New(address string, options hawser.Options) (*Transport, error) {
 	listensAtAddress := options.Listen == ""

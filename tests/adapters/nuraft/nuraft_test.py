@@ -5,7 +5,10 @@ installation, or its source tree with the libraries in build/. Without this vari
 skipped unless the compiler finds NuRaft by itself.
 
 If HAWSER_NURAFT_SOURCE is the directory with the sources of the installed NuRaft, also runs
-NuRaft's own tests over Hawser, which takes about 20 minutes.
+NuRaft's own tests over Hawser, which takes about 20 minutes:
+
+    bazel test --config=opt --test_timeout=3600 --test_env=HAWSER_NURAFT=/path/to/nuraft \\
+        --test_env=HAWSER_NURAFT_SOURCE=/path/to/sources //tests/adapters/nuraft:nuraft_test
 """
 
 import glob

@@ -155,14 +155,25 @@ impl<D> Network<D> {
 impl<D: AnySnapshot> Network<D> {
     /// Creates a node, which starts to listen. Requests fail until [`Network::start_raft`] is called.
     ///
+    /// Without the option `listen_address`, the node listens at a random port of loopback, and logs a warning if
+    /// the membership has an address for it.
+    ///
     /// With [`Options::dialer`], the program dials all addresses in the membership. Pass the connections that it
     /// accepts to [`Node::accept`] of [`Network::node`]. A member can make requests only after such a connection.
     ///
-    /// If this server has dialed the link, the member must therefore dial back once. A member that cannot do
-    /// so can be refused ("On your program's port" in docs/openraft.md). If it only lacks this server's
-    /// address, it is admitted once it has received the membership. If it has no dialer, its first request
-    /// fails and this server closes the link. The member must then open the next link, with Hawser's
-    /// built-in dialing.
+    /// If this server has dialed the link, the member must therefore dial back once, and its first requests wait
+    /// for that check. A member cannot dial back if it lacks this server's address, or if its options have no
+    /// dialer. This server refuses such a member if its own membership contains its own address and lists both
+    /// of them, at least one as a voter. **Without such a membership, the member is served without the check,**
+    /// because a program may dial in only one direction.
+    ///
+    /// If a refused member only lacks this server's address, it is admitted once it has received the membership.
+    /// If it has no dialer, its first request fails and this server closes the link. The member must then open
+    /// the next link, with Hawser's built-in dialing.
+    ///
+    /// An address that you pass to [`Node::set_peer`] needs the prefix `app://`, or Hawser dials it without your
+    /// dialer. If the addresses in the membership belong to a server that cannot share its port, such as one for
+    /// gRPC, open a second listener, and let the dialer add a fixed number to the port.
     pub fn new(options: Options) -> Result<Self, Error> {
         Self::with_handler(options.set("endpoints", ""), DefaultHandler)
     }

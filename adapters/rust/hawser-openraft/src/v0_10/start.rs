@@ -22,11 +22,14 @@ impl<D: AnySnapshot> Network<D> {
     ///
     /// With the feature `alpha`, this function never lets openraft restore a leader, because such a leader can
     /// make the servers store different data. If `config` has the restore but no election timer, a restarted leader
-    /// campaigns instead. If that leader has lost entries, call `trigger().elect` on another voter.
+    /// campaigns instead, unless you have set `enable_leader_restore` to `Some(false)` yourself or use
+    /// `fast_election`. If that leader has lost entries, it may never win: call `trigger().elect` on another voter.
     ///
     /// With the option `fast_election`, the Raft takes part in fast elections:
     ///
-    /// - `enable_pre_vote` is on and `enable_leader_restore` is off, if `config` leaves them open.
+    /// - `enable_pre_vote` must be on, because a single voter must not start a term. `enable_leader_restore` must be
+    ///   off, because a restarted leader that tries to lead again can make the election fail. This function sets
+    ///   both if `config` leaves them open.
     /// - If `config` has `enable_elect: false`, the Raft only votes. The network does not see changes through
     ///   `runtime_config`. Joint configurations, and types of membership of your own, are left to openraft's timers.
     /// - Those timers wait for the lease and an election timeout, which is 450 to 600 ms by default.
