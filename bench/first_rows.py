@@ -13,7 +13,8 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Callable, NamedTuple, Sequence
 
-SITUATIONS = Path(__file__).resolve().parents[1] / "tests/situations"
+BENCH = Path(__file__).resolve().parent
+SITUATIONS = BENCH.parent / "tests/situations"
 sys.path.append(str(SITUATIONS))
 from driver import network  # noqa: E402
 from driver.member import Program  # noqa: E402
@@ -245,7 +246,7 @@ def crash(programs: Path) -> list[Row]:
 
     Hawser has fast_election=direct. The stock transport waits for its election timeout of 1 s.
     """
-    waits = _json_of(sys.executable, SITUATIONS / "crash.py", _member(programs),
+    waits = _json_of(sys.executable, BENCH / "crash.py", _member(programs),
                      f"--faults={FAULTS}")
     return [compared("C-Raft pause in ms, kill -9", "stock transport",
                      waits["fast"], waits["own"])]
@@ -345,7 +346,7 @@ def shared_path(programs: Path) -> list[Row]:
     _need_network("tun device, routing or CUBIC",
                   "ip tuntap add mode tun; echo 1 > /proc/sys/net/ipv4/ip_forward; ip link set lo "
                   "up; ip rule add table 78; ip route add default dev lo congctl cubic")
-    series = _json_of(sys.executable, SITUATIONS / "shared_path.py", programs / "replicate")
+    series = _json_of(sys.executable, BENCH / "shared_path.py", programs / "replicate")
     return [compared("MB/s on a shared 30 ms path", "plain TCP",
                      series["hawser"], series["tcp"])._replace(more_is_better=True)]
 

@@ -24,7 +24,7 @@ import tempfile
 import time
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "tests/situations"))
+sys.path.append(str(Path(__file__).resolve().parent))  # python3 -I leaves it out.
 from measuring import ratios  # noqa: E402
 
 READY_S = 20

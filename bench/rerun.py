@@ -24,7 +24,7 @@ import stored_runs
 from stored_runs import Run
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
-sys.path.append(str(ROOT / "tools/ci"))
+sys.path.append(str(ROOT / "bench/tables"))
 import stored_results  # noqa: E402
 
 DIRECTORY = ROOT / "bench/results"

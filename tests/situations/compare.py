@@ -16,13 +16,15 @@ from dataclasses import asdict, replace
 from functools import partial
 from pathlib import Path
 
-from draws import plan, report, series
-from driver import network
-from driver.member import Program, Unsupported
-from measuring import contests, entry_files, measurements, rate_table, ratios, results, turns
-from measuring.contests import Contest, Raft
-from measuring.results import Column, median
-from waiting import Broken, NotYet, expect, until
+sys.path.append(str(Path(__file__).resolve().parents[2] / "bench"))
+from draws import plan, report, series  # noqa: E402
+from driver import network  # noqa: E402
+from driver.member import Program, Unsupported  # noqa: E402
+from measuring import contests, entry_files, measurements, rate_table  # noqa: E402
+from measuring import ratios, results, turns  # noqa: E402
+from measuring.contests import Contest, Raft  # noqa: E402
+from measuring.results import Column, median  # noqa: E402
+from waiting import Broken, NotYet, expect, until  # noqa: E402
 
 # Five members on a busy machine need the log and the long timeouts of the situations.
 SHORT_FORM = (Contest("4 clients", clients=4),

@@ -12,15 +12,16 @@ from functools import partial
 from pathlib import Path
 from typing import Iterable
 
-from checks import lease_reads, living_leader
-from checks.lease_reads import Verdict
-from driver import network, side_by_side
-from driver.card import Card
-from driver.member import Program
-from driver.setups import Setup
-from driver.side_by_side import Job
-from measuring import contests, gap_table, gaps, pauses, wait_table, waits
-from measuring.pause_table import Cell, Pause, Table
+sys.path.append(str(Path(__file__).resolve().parents[2] / "bench"))
+from checks import lease_reads, living_leader  # noqa: E402
+from checks.lease_reads import Verdict  # noqa: E402
+from driver import network, side_by_side  # noqa: E402
+from driver.card import Card  # noqa: E402
+from driver.member import Program  # noqa: E402
+from driver.setups import Setup  # noqa: E402
+from driver.side_by_side import Job  # noqa: E402
+from measuring import contests, gap_table, gaps, pauses, wait_table, waits  # noqa: E402
+from measuring.pause_table import Cell, Pause, Table  # noqa: E402
 
 # Porcupine's memory grows with the square of the length of a history.
 FAULTS_PER_HISTORY = 50

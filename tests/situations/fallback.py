@@ -10,11 +10,12 @@ import sys
 import tempfile
 from pathlib import Path
 
-from driver import network
-from driver.card import Card
-from driver.member import Program
-from measuring import contests, fallbacks, measurements, turns
-from waiting import Broken
+sys.path.append(str(Path(__file__).resolve().parents[2] / "bench"))
+from driver import network  # noqa: E402
+from driver.card import Card  # noqa: E402
+from driver.member import Program  # noqa: E402
+from measuring import contests, fallbacks, measurements, turns  # noqa: E402
+from waiting import Broken  # noqa: E402
 
 
 def measure(arguments: argparse.Namespace) -> list[fallbacks.Fallback]:

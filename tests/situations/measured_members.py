@@ -10,10 +10,11 @@ import shutil
 import sys
 from pathlib import Path
 
-import toolchains
-from builds import ROOT, Build, run
-from measuring import contests
-from soak.builds import build_card
+sys.path.append(str(Path(__file__).resolve().parents[2] / "bench"))
+import toolchains  # noqa: E402
+from builds import ROOT, Build, run  # noqa: E402
+from measuring import contests  # noqa: E402
+from soak.builds import build_card  # noqa: E402
 
 
 class OptimizedBuild(Build):

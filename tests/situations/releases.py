@@ -19,7 +19,7 @@ import toolchains
 from builds import ROOT, Build, run
 
 # The releases beside which the tests run members, oldest first.
-COMMITS = ("03f2413", "b5172b0", "d159e3a", "07df42e", "d4b0b50", "10e9216")
+COMMITS = ("03f2413", "b5172b0", "d159e3a", "07df42e", "d4b0b50", "10e9216", "9c7ecf4")
 # This release has no forms for raft-rs, and its adapter for openraft has no fast elections.
 OLDEST = COMMITS[0]
 # These releases support only an alpha of openraft.

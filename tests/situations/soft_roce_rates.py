@@ -2,12 +2,14 @@
 """Compares the rates of C-Raft in the virtual machine, for `tools/benchmark_rdma libraft`."""
 
 import argparse
+import sys
 from dataclasses import replace
 from itertools import product
 from pathlib import Path
 
-from driver.member import Program
-from measuring import contests, cores, rate_table, turns
+sys.path.append(str(Path(__file__).resolve().parents[2] / "bench"))
+from driver.member import Program  # noqa: E402
+from measuring import contests, cores, rate_table, turns  # noqa: E402
 
 TRANSPORTS = {"tcp": ("own", "again"), "hawser": ("hawser",), "rdma": ("rdma",)}
 # The emulated machine can pause for seconds.

@@ -98,6 +98,9 @@ CASES = {
     "public_functions": (
         {"transport/transport.h": "void Go();\n", "tests/a.cc": "void F() { Go(); }\n"},
         {"transport/transport.h": "void Go();\n", "tools/a.cc": "void F() { Go(); }\n"}),
+    "imports_of_benchmarks": (
+        {"tools/ci/steps.py": "\n", "bench/tables/a.py": "from steps import Step\n"},
+        {"tools/ci/steps.py": "import a\n", "bench/tables/a.py": "from measuring import steps\n"}),
     "readme_commands": ({"README.md": README.replace("tools/test", "make test")},
                         {"README.md": README}),
     "upward_includes": ({"transport/stream/a.h": '#include "transport/peer/peer.h"\n'},

@@ -226,4 +226,5 @@ ALL = (
     tidy_docs.documented_names, tidy_docs.quoted_messages, tidy_docs.markdown_links,
     tidy_interface.options_of_c, tidy_interface.public_functions,
     tidy_skips.unlisted_skips, tidy_structure.upward_includes,
+    tidy_structure.imports_of_benchmarks,
 )

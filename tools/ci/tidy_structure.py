@@ -1,10 +1,13 @@
-"""Finds classes and interfaces, and has the rule of tidy.py for the layers of the transport."""
+"""Finds classes and interfaces, and has the rules of tidy.py for the direction of dependencies."""
 
+import ast
 import collections
-from typing import Dict, Tuple
+from pathlib import PurePath
+from typing import Dict, Iterator, Tuple
 
 import tidy_cpp
 import tidy_lists
+from tidy_tree import Tree
 
 
 def classes(tree):
@@ -45,3 +48,21 @@ def upward_includes(tree):
             other = _layer(included)
             if other is not None and other < layer:
                 yield path, number, f"includes {included}, which is in a higher layer"
+
+
+def _imports(code: str) -> Iterator[Tuple[int, str]]:
+    """Yields (line number, module) for each import of a Python file."""
+    for node in ast.walk(ast.parse(code)):
+        if isinstance(node, ast.Import):
+            yield from ((node.lineno, alias.name) for alias in node.names)
+        elif isinstance(node, ast.ImportFrom) and node.module:
+            yield node.lineno, node.module
+
+
+def imports_of_benchmarks(tree: Tree) -> Iterator[Tuple[str, int, str]]:
+    paths = tree.code("py")
+    of_ci = {PurePath(path).stem for path in paths if path.startswith("tools/ci/")}
+    for path in (path for path in paths if path.startswith("bench/")):
+        for number, module in _imports(tree.text(path)):
+            if module in of_ci or f"{module}.".startswith(("tools.", "ci.")):
+                yield path, number, f"imports {module}; bench/ must not depend on tools/ci"

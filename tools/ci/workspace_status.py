@@ -14,8 +14,8 @@ _WITHOUT_CPP = ("*.md", "*.go", "*/go.mod", "*/go.sum", "*/Cargo.*", ".ci", "ada
                 "adapters/rust")
 # What the builds of users do not read. The tests of these builds are in tests/packaging, and
 # tools/benchmark uses the driver and a member of tests/situations.
-NOT_IN_BUILDS = (*_WITHOUT_CPP, "tools/ci", "tools/vm", "tests/[!ps]*", "tests/sim",
-                 "tests/support")
+NOT_IN_BUILDS = (*_WITHOUT_CPP, "bench/tables", "tools/ci", "tools/vm", "tests/[!ps]*",
+                 "tests/sim", "tests/support")
 NOT_IN_VIRTUAL_MACHINE = (*_WITHOUT_CPP, "*.rs", "adapters/nuraft", "tests/adapters", "tests/lease",
                           "tests/packaging", "tests/situations", "tests/tidy")
 

@@ -15,9 +15,10 @@ from functools import partial
 from pathlib import Path
 from typing import Iterator
 
-from driver import competing_flow, emulated_path, network, side_by_side
-from driver.network import Host
-from waiting import expect, until
+sys.path.append(str(Path(__file__).resolve().parents[1] / "tests/situations"))
+from driver import competing_flow, emulated_path, network, side_by_side  # noqa: E402
+from driver.network import Host  # noqa: E402
+from waiting import expect, until  # noqa: E402
 
 SHAPE = emulated_path.Shape(round_trip_ms=30, mbit=50, queue_ms=30)
 ENTRY_BYTES = 64 << 10

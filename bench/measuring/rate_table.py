@@ -23,7 +23,7 @@ def _ratio(rounds: list[Round], transport: str) -> str:
 def _row(contest: str, rounds: list[Round], transport: str) -> dict[str, str]:
     columns = [results.median("per s", transport, "per_s"),
                results.Column("ratio (range)", lambda each: _ratio(each, transport)),
-               *(results.median(title, transport, *figure) for title, *figure in _COSTS),
+               *(results.median(title, transport, key, digits) for title, key, digits in _COSTS),
                results.failed_runs("failed runs", [transport])]
     return {"contest": contest, "transport": TRANSPORTS[transport],
             **{column.title: column.cell(rounds) for column in columns}}

@@ -9,15 +9,17 @@ ms at the surviving members after each fault, for the variants "fast" and "own".
 import argparse
 import json
 import statistics
+import sys
 from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
-from driver import network
-from driver.cluster import MEMBERS
-from driver.member import Program
-from driver.setups import Setup
-from measuring import pauses, waits
-from measuring.wait_table import SURVIVING
+sys.path.append(str(Path(__file__).resolve().parents[1] / "tests/situations"))
+from driver import network  # noqa: E402
+from driver.cluster import MEMBERS  # noqa: E402
+from driver.member import Program  # noqa: E402
+from driver.setups import Setup  # noqa: E402
+from measuring import pauses, waits  # noqa: E402
+from measuring.wait_table import SURVIVING  # noqa: E402
 
 
 def measure(program: Program, count: int, offset: int) -> list[float]:

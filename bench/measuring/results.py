@@ -3,7 +3,7 @@
 import math
 import statistics
 from dataclasses import dataclass
-from typing import Callable
+from typing import Callable, Sequence
 
 from measuring import ratios
 
@@ -14,7 +14,7 @@ Round = dict[str, Figures | None]
 TIMERS_US_MAX = 150_000
 
 
-def quantile(values: list[int], share: float) -> float:
+def quantile(values: Sequence[float], share: float) -> float:
     """Returns the smallest value that at least `share` of the values do not exceed."""
     return sorted(values)[math.ceil(share * len(values)) - 1] if values else math.nan
 
