@@ -1,5 +1,9 @@
 // A replicated counter: three NuRaft servers in one process, connected by Hawser. Every server adds
 // a number, and all servers must have the same sum. Data is kept in memory only.
+//
+// docs/nuraft.md has the command that builds it with an installed NuRaft. For a built source tree
+// of NuRaft, add -I$NURAFT/include -L$NURAFT/build -Wl,-rpath,$NURAFT/build. For an installation in
+// another prefix, write lib in place of build.
 
 #include <algorithm>
 #include <atomic>

@@ -271,7 +271,12 @@ typedef struct hawser_event {
 } hawser_event;
 
 /* Asks the program to connect to an address that was set as "app://text". It is followed by `text`,
- * padded to a multiple of 8 bytes. It has the layout of a hawser_event, and can be read as one. */
+ * padded to a multiple of 8 bytes. It has the layout of a hawser_event, and can be read as one.
+ *
+ * In a brief outage, the node asks for a new dial every 50 ms at first, and uses the first that
+ * succeeds. The pauses are longer on a long path, and grow to 1 s while no dial has a result. If
+ * the program honors the timeouts, the node dials a hung peer about 40 times in 10 s, with at most
+ * 8 dials open at once. The same holds for RaftHandler::OnDial in C++. */
 typedef struct hawser_dial {
   uint32_t bytes;      /* The size of the whole record. */
   uint16_t kind;       /* HAWSER_DIAL. */

@@ -27,6 +27,7 @@ const (
 	upgradeProtocol = "hawser"
 	// upgradeBody keeps Go's server from reading in the background, which it does after the end of a
 	// request. Hijack cannot reliably end that read, because etcd's listener renews its deadline.
+	// In HTTP mode, HAProxy removes the Upgrade header from a request with a body.
 	upgradeBody     = "\n"
 	upgradeResponse = "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " +
 		upgradeProtocol + "\r\n\r\n"

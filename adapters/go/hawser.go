@@ -9,7 +9,12 @@
 //	node.SendEnvelope(&hawser.Envelope{Node: 2, Message: heartbeat})
 //
 // The package needs cgo and an installed Hawser, which pkg-config finds. The build tag hawser_static
-// links Hawser's static libraries.
+// links Hawser's static libraries, so that the program runs on machines without Hawser. It still loads
+// the libraries of the system, including those of the admin server. Those machines therefore need the
+// same release of Debian, and the packages that this command prints:
+//
+//	objdump -p PROGRAM | awk '/NEEDED +lib/ { print "*/'$(gcc -dumpmachine)'/" $2 }' |
+//		xargs dpkg -S | cut -d: -f1 | sort -u
 //
 // # What a Raft needs
 //

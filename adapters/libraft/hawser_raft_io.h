@@ -136,6 +136,27 @@ int hawser_raft_io_init(struct raft_io* io, struct uv_loop_s* loop, const char* 
  * all servers with the role RAFT_SPARE together. If `connect` blocks in libuv's thread pool, a
  * UV_THREADPOOL_SIZE of 2N + 6 therefore leaves four threads for the disk.
  *
+ * For example, cowsql needs these changes. The first four are in its src/server.c.
+ * 1. Replace raft_uv_init with hawser_raft_io_init and hawser_raft_io_set_transport.
+ * 2. Replace raft_uv_close with hawser_raft_io_close. Call it also in cowsql__close, after
+ *    uv_loop_close, to free a node that has never run.
+ * 3. Pass hawser_raft_io_disk(&io) instead of &io to each raft_uv_set_... function.
+ * 4. Exit when the disk has failed, and let a supervisor such as systemd restart the process. In
+ *    taskRun, call uv_prepare_start(&d->monitor, exitAfterFailure) after uv_prepare_init:
+ *
+ *        static void exitAfterFailure(uv_prepare_t *monitor) {
+ *          struct cowsql_node *d = monitor->data;
+ *          const char *failure = d->running ? hawser_raft_io_failure(&d->raft_io) : NULL;
+ *          if (failure == NULL) return;
+ *          fprintf(stderr, "%s\n", failure);
+ *          _Exit(1);
+ *        }
+ *
+ * 5. In transportDefaultConnect of src/transport.c, set the socket's SO_SNDTIMEO to 2 s before
+ *    connect. A function that you pass to cowsql_node_set_connect_func needs a time limit too.
+ *    Without one, a lost machine delays cowsql_node_stop by two minutes, and four lost machines
+ *    stop all writes.
+ *
  * Returns 0, or RAFT_INVALID with a description in io->errmsg. */
 int hawser_raft_io_set_transport(struct raft_io* io, struct raft_uv_transport* transport);
 

@@ -28,6 +28,10 @@ using PutEnd = std::function<void(CallStatus status, absl::string_view text, uin
 // the next one. A leader that cannot recognize repetitions gets a put without its id, which is not
 // repeated.
 //
+// The next leader first looks for the put's id among the last 16,384 puts (recent_puts.h), so no
+// put is applied twice. If that leader cannot check, for example after restoring a snapshot, the
+// put fails but may have been applied.
+//
 // Each KvServer owns one, which outlives its transport. Must be used on the thread of the loop.
 class PutForwarder {
  public:

@@ -14,7 +14,8 @@ var errLeaderReplaced = errors.New("the member is no longer the leader")
 
 // leaderRoundTripper ends the requests that a follower forwards over HTTP as soon as there is a new
 // leader: keep-alives, queries of a time to live, and promotions of learners. etcd then repeats them at
-// that leader. Otherwise, they would wait for a lost one until their timeout.
+// that leader. Otherwise, they would wait for a lost one until their timeout. A request that arrives
+// during the vote can still wait for one election timeout.
 type leaderRoundTripper struct {
 	http.RoundTripper
 	server *EtcdServer

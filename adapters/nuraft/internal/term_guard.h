@@ -54,7 +54,8 @@ class NuRaftTermGuard {
         const Occasion occasion(server.get(), Occasion::kAcknowledgement);
         return when_done(response, error);
       }
-      // NuRaft would keep the cursor of the snapshot open until the server leads again.
+      // NuRaft would keep the cursor of the snapshot open until the server leads again. The cursor
+      // stays open if its receiver is still joining.
       if (sent.type == ::nuraft::install_snapshot_request && !Leads(*server)) {
         raft.DropSnapshot(sent.peer);
       }

@@ -20,6 +20,10 @@ impl<D: AnySnapshot> Network<D> {
     /// `trigger().elect` wins no election within a lease. If your type of node has no address, call
     /// [`hawser::Node::set_peer`] for all members.
     ///
+    /// A follower also stays out of elections for one lease after an append or a snapshot, unless its leader is
+    /// lost or transfers the leadership. This rule applies with or without `fast_election`. If there is no leader
+    /// and you have turned off openraft's election timer, repeat `trigger().elect` until there is one.
+    ///
     /// With the feature `alpha`, this function never lets openraft restore a leader, because such a leader can
     /// make the servers store different data. If `config` has the restore but no election timer, a restarted leader
     /// campaigns instead, unless you have set `enable_leader_restore` to `Some(false)` yourself or use
