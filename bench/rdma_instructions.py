@@ -37,6 +37,17 @@ The columns do not provide the same service. Raw verbs and libfabric have no flo
 post every receive with room for the largest message. rsockets has flow control, but no message
 boundaries. UCX and Hawser have both. Raw verbs, libfabric and UCX receive all large messages into
 one buffer, which a log could not do.
+
+What explains the counts:
+  1 in flight  Each message pays for a whole turn of Hawser's event loop, with its lanes,
+               acknowledgements and timers. The other libraries only move bytes.
+  64 B         Hawser and rsockets put many messages into one work request. rsockets treats them as
+               one buffer, while Hawser encodes and delivers each.
+  4 KiB        With the default slots, each entry has a frame of its own. With slots of 16 KiB,
+               three entries can share one.
+  1 MiB        Raw verbs, libfabric and UCX let the device move the whole message between registered
+               buffers. Hawser sends a frame for each slot, and the receiver copies them together.
+               rsockets copies at both ends.
 """
 
 import argparse

@@ -28,7 +28,8 @@ _RECOVERIES = {"hashicorp": "recovery*", "etcd": "recovery", "libraft": "recover
 _DEFAULT_TIMERS = {"openraft": " --election-ms=150"}
 # The other Rafts have short timers by default, or their member cannot change them.
 _TUNED_MS = {"hashicorp": 100, "libraft": 200}
-# The first seed of the draws that each release repeats. Other seeds make releases incomparable.
+# The first seed of the draws that each release repeats. Compare releases only by these, on one
+# machine, because the number of losses varies severalfold between two sets of scenarios.
 _SEEDS = {"hashicorp": 510333, "etcd": 445985, "openraft": 227269, "nuraft": 957679,
           "libraft": 830525}
 
@@ -65,6 +66,8 @@ def _transport(short: bool) -> Iterator[Run]:
                          "hawser,tcp --tls --depth=1,256",
                          "hawser,tcp --entry_bytes=4096 --depth=256",
                          "hawser,tcp --entry_bytes=65536 --depth=16")))
+    # The leader has one core, and two followers share the other. The leader lends entries above
+    # 1 KiB with a Hold. Each stream is pinned to its link, and tolerates long pauses.
     # A turn omits the entries that commit after its end, so it must last many times their latency.
     yield Run("defaults", ("first",), 300, tuple(
         "HAWSER_CARD=$(mktemp -d) LD_PRELOAD=$PROGRAMS/first/libhawser_card.so "
@@ -94,6 +97,14 @@ def _rafts(short: bool) -> Iterator[Run]:
 
 
 def _waits(raft: str, short: bool) -> Run:
+    """Returns a run that kills and freezes the leader, and then drops its packets for 300 ms.
+
+    The three members have logs on disk, and use pre-vote. They also use TLS, except over the stock
+    transports of openraft and C-Raft. Up to six clusters share the cores. The default election
+    timeouts are 1 s for hashicorp/raft and C-Raft, 150 to 300 ms for openraft, and 250 to 500 ms
+    for NuRaft. etcd has no tuned variant: a write that was forwarded to the old leader fails only
+    after 5 s and two election timeouts, and shorter timers cannot remove those 5 s.
+    """
     flags = "--variants=fast,own"
     if raft in _TUNED_MS:
         flags += f",tuned --tuned-ms={_TUNED_MS[raft]}"
@@ -105,6 +116,10 @@ def _waits(raft: str, short: bool) -> Run:
 
 
 def _card(short: bool) -> Run:
+    """Returns a run in which busy loops of the lowest priority keep the cores from halting.
+
+    A virtual machine otherwise needs up to 50 µs for a wake-up.
+    """
     rounds = f"--rounds={1 if short else 7}"
     return Run("card", ("first",), 300, (
         "for core in 0 1; do taskset -c $core chrt --idle 0 sh -c 'while :; do :; done' & done",

@@ -9,6 +9,19 @@ The workloads are measured as follows:
 - a round trip: The emulated path delays each packet, so TCP's window has its effect.
 - snapshot: A fourth member receives 256 MiB (128 with TLS), syncs them to a file, and installs
   them.
+- 2 members: They tolerate no failure, but each has a core, as in a cluster of several machines.
+- sync of 0.1 or 1 ms: The files are in memory, and each sync waits for a timer. The entries that
+  wait share a sync. With 0.1 ms, NuRaft runs with `parallel_log_appending_`.
+- TLS: It is the application's own.
+- slow link: 64 clients write to three members, each of which receives at 4 Mbit/s. "orders" share
+  only their structure. "objects" are 500 documents that are rewritten with small changes. "Stock
+  with zstd" has one zstd stream on each connection, with Hawser's history of 2 MiB. The bytes are
+  those of all three members, with all headers and responses. On a full link, each of etcd's small
+  appends can travel in a packet of its own, whose headers then outweigh the entries.
+- recovery: A new member receives a snapshot of 16 MiB, while one client writes 1 KiB every 30 ms.
+  All followers share the leader's uplink: 50 Mbit/s, a round trip of 2 ms, and a queue of 50 ms in
+  the network. TCP uses CUBIC, unless the name says BBR. BBR keeps the queue short by itself, and so
+  does Linux if the queue is in the leader's own kernel.
 - compression: The CPU time in which the leader compresses entries of 8 KiB for 2 and for 4
   followers.
 - heartbeats: Entries of 1 MiB, or a snapshot, saturate the link to the only follower. "Verify" is a

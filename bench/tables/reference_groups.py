@@ -8,7 +8,7 @@ def overload(read: Read) -> str:
     return table(
         ("groups", "millions of heartbeats per second, under overload"),
         ([whole(row["groups"]), tenths(row["delivered"])]
-         for row in result.tables[0])) + footer(result)
+         for row in result.tables[0])) + footer(read, result)
 
 
 def raft_rs(read: Read) -> str:
@@ -25,4 +25,4 @@ def raft_rs(read: Read) -> str:
     result = load(read, "groups_raft_rs")
     return table(("groups", "commits/s: Hawser", "gRPC", "ratio",
                   "CPU µs for a commit: Hawser", "gRPC"),
-                 map(cells, result.tables)) + footer(result)
+                 map(cells, result.tables)) + footer(read, result)

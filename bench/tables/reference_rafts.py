@@ -5,8 +5,7 @@ import re
 from collections import Counter
 from typing import Callable, Iterable, NamedTuple, Sequence
 
-from stored_results import (Read, Row, Stored, caveat, find, first_cell, footer, load, range_of,
-                            rounded, table, tables_in)
+from stored_results import Read, Row, Stored, find, first_cell, footer, load, rounded, table
 
 # The titles of the Rafts, by their names in tests/situations and bench/results.
 RAFTS = {"hashicorp": "hashicorp/raft", "etcd": "etcd", "openraft": "openraft",
@@ -38,7 +37,7 @@ def _figures(row: Row, *titles: str) -> list[str]:
     return [rounded(row[title]).removesuffix(".0") if row.get(title) else "" for title in titles]
 
 
-def _contests(results: dict[str, Stored], titles: Sequence[str],
+def _contests(read: Read, results: dict[str, Stored], titles: Sequence[str],
               cells: Callable[[Row], list[str]]) -> str:
     """Returns a table with a row for each contest of each Raft, and the runs that have failed."""
     rows = [(f"{raft}: {first_cell(row).removeprefix('slow link, ')}", row)
@@ -46,7 +45,7 @@ def _contests(results: dict[str, Stored], titles: Sequence[str],
     failed = "".join(f"\n{name} had {title}: {cell}.\n" for name, row in rows
                      for title, cell in row.items() if title.startswith("failed runs") and cell)
     return (table(titles, ([name, *cells(row)] for name, row in rows)) + failed
-            + footer(*results.values()))
+            + footer(read, *results.values()))
 
 
 def gain(rows: Iterable[Row], workload: str, link: str) -> Gain | None:
@@ -81,59 +80,30 @@ def _gain_cell(rows: dict[str, Row], link: str) -> str:
     return span if found.is_resolved else f"({span})"
 
 
-def _rates(results: list[tuple[str, Stored]], of_pairs: bool) -> str:
-    """Returns the ratios of the workloads with two members, or the ratios and costs of the rest."""
+def _rates(read: Read, results: list[tuple[str, Stored]]) -> str:
+    """Returns the ratios of the workloads with three members, and all runs that have failed."""
     workloads: dict[str, dict[str, Row]] = {}
     failed = ""
     for raft, result in results:
         for row in result.tables[0]:
-            if row["contest"].startswith("2 members") != of_pairs:
-                continue
-            name = f"{raft}: {row['contest'].removeprefix('2 members, ')}"
-            workloads.setdefault(name, {each: {} for each in _TRANSPORTS})[row["transport"]] = row
+            name, transport = f"{raft}: {row['contest']}", row["transport"]
+            if not row["contest"].startswith("2 members"):
+                workloads.setdefault(name, {each: {} for each in _TRANSPORTS})[transport] = row
             if row.get("failed runs"):
-                failed += f"\n{name} had {row['failed runs']} failed runs ({row['transport']}).\n"
-    members = "two members" if of_pairs else "three members"
-    ratios = table((members, *LINKS, "stock, per second"), (
+                failed += f"\n{name} had {row['failed runs']} failed runs ({transport}).\n"
+    ratios = table(("three members", *LINKS, "stock, per second"), (
         [name, *(_gain_cell(rows, link) for link in LINKS), *_figures(rows["stock"], "per s")]
         for name, rows in workloads.items()))
-    if of_pairs:
-        return ratios + failed
-    return (f"{ratios}{failed}\n<details><summary>Latencies, CPU time, tuning and the control"
-            f"</summary>\n\n{_details(workloads)}\n</details>\n")
-
-
-def _details(workloads: dict[str, dict[str, Row]]) -> str:
-    """Returns the costs of each transport, and the ratios between the stock clusters."""
-    def costs(row: Row) -> str:
-        """Returns nothing for a snapshot, whose figures are not those of commits."""
-        figures = _figures(row, "p50 µs", "p99 µs", "CPU µs")
-        return " / ".join(figures) if all(figures) else ""
-
-    shown = [each for each in _TRANSPORTS if each != "stock again"]
-    titles = ("µs for a commit: p50 / p99 / CPU time of all members", *shown, "tuned ÷ stock",
-              "control ÷ stock")
-    return table(titles, (
-        [name, *(costs(rows[each]) for each in shown),
-         *(range_of(rows[each].get("ratio (range)", ""))
-           for each in ("stock, tuned", "stock again"))]
-        for name, rows in workloads.items()))
+    return ratios + failed + footer(read, *(result for _, result in results))
 
 
 def rates(read: Read) -> str:
-    results = [*_load_all(read, "rates").items(), *_load_all(read, "runs", ("hashicorp",)).items()]
-    return _rates(results, of_pairs=False) + footer(*(result for _, result in results))
+    return _rates(read, [*_load_all(read, "rates").items(),
+                         *_load_all(read, "runs", ("hashicorp",)).items()])
 
 
 def syncs(read: Read) -> str:
-    results = _load_all(read, "syncs", ("libraft", "nuraft"))
-    return _rates(list(results.items()), of_pairs=False) + footer(*results.values())
-
-
-def over_card(read: Read) -> str:
-    """Returns the table for two members, whose commands are those that `rates` lists."""
-    results = _load_all(read, "rates")
-    return f"{_rates(list(results.items()), of_pairs=True)}{caveat(*results.values())}\n"
+    return _rates(read, list(_load_all(read, "syncs", ("libraft", "nuraft")).items()))
 
 
 def compression(read: Read) -> str:
@@ -144,7 +114,7 @@ def compression(read: Read) -> str:
         return [*_figures(row, "bytes of an entry"),
                 *(rate and f"{rate} ({size})" for rate, size in pairs)]
 
-    return _contests(_load_all(read, "compression", ("hashicorp", "etcd")), (
+    return _contests(read, _load_all(read, "compression", ("hashicorp", "etcd")), (
         "commits/s (bytes on the network for a commit)", "bytes of an entry", "stock",
         "stock with zstd", "Hawser, `on`", "Hawser, `stream`"), cells)
 
@@ -152,7 +122,7 @@ def compression(read: Read) -> str:
 def recovery(read: Read) -> str:
     titles = [f"{figure}: {transport}" for figure in ("p50 ms", "p90 ms", "snapshot, s")
               for transport in ("Hawser", "own")]
-    return _contests(_load_all(read, "recovery", ("hashicorp", "etcd", "libraft")), (
+    return _contests(read, _load_all(read, "recovery", ("hashicorp", "etcd", "libraft")), (
         "case", "median commit, ms: Hawser", "stock", "p90 ms: Hawser", "stock",
         "s for the snapshot: Hawser", "stock"), lambda row: _figures(row, *titles))
 
@@ -175,7 +145,7 @@ def waits(read: Read) -> str:
         ([f"{raft}: {words}", wait(result, "kill", variant), wait(result, "freeze", variant),
           needless_elections(result, variant)]
          for raft, result in results.items() for variant, words in _VARIANTS.items()
-         if wait(result, "kill", variant))) + footer(*results.values())
+         if wait(result, "kill", variant))) + footer(read, *results.values())
 
 
 def fallbacks(read: Read) -> str:
@@ -183,7 +153,7 @@ def fallbacks(read: Read) -> str:
     rows = {raft: result.tables[0][0] for raft, result in results.items()}
     return table(list(next(iter(rows.values()))),
                  ([raft, *list(row.values())[1:]] for raft, row in rows.items())
-                 ) + footer(*results.values())
+                 ) + footer(read, *results.values())
 
 
 def _draw_sets(result: Stored) -> dict[str, str]:
@@ -193,35 +163,41 @@ def _draw_sets(result: Stored) -> dict[str, str]:
     return dict(zip(kinds, re.findall(r"(?s).*?\d+ had CPUs", result.text), strict=True))
 
 
-def _draw_totals(output: str) -> list[str]:
-    """Returns the cells of one command in the table of random scenarios."""
-    def count(words: str) -> str:
-        return re.findall(rf"(\d+) {words}", output)[-1]
+def _draw_totals(result: Stored) -> list[str]:
+    """Returns the cells of one Raft in the table of random scenarios."""
+    def count(words: str, text: str = result.text) -> int:
+        return sum(map(int, re.findall(rf"(\d+) {words}", text)))
 
-    losses = [row["lost"] for row in tables_in(output)[0] if row["lost"]]
+    sets = _draw_sets(result)
+    losses = [row["lost"] for rows in result.tables for row in rows if row["lost"]]
     reasons = Counter(reason for cell in losses
                       for reason in re.findall(r"(?:^|\(|, )([a-z][\w ]*?) \d", cell))
-    mostly = count("lost in most runs")
-    return [f"{count('compared')} of {count('draws:')}", count("lost at least once"), mostly,
-            ", ".join(f"{reason} ({number})" for reason, number in reasons.most_common()),
-            f"{count('failed over Hawser')} / {count('over the stock transport;')}"]
+    return [*(f"{count('lost at least once', sets[kind])} of {count('compared', sets[kind])}"
+              for kind in ("fixed", "new")),
+            str(count("lost in most runs")),
+            ", ".join(f"{reason} ({number})" for reason, number in reasons.most_common())]
 
 
-def _draw_caveats(raft: str, result: Stored) -> str:
-    """Returns a warning if CPU time may have limited many runs, which can hide a loss."""
-    counts = re.findall(r"(\d+) pairs of runs: .* (\d+) had CPUs", result.text)
-    pairs, busy = (sum(map(int, column)) for column in zip(*counts))
-    if 4 * busy <= pairs:
-        return ""
-    return f"\nWith {raft}, CPU time may have limited {busy} of the {pairs} runs, with repeats.\n"
+def _draw_notes(raft: str, result: Stored) -> str:
+    """Returns the runs that have failed, and a warning if a lack of CPU time can hide a loss."""
+    counts = re.findall(r"(\d+) pairs of runs: (\d+) failed over Hawser, (\d+) .* (\d+) had CPUs",
+                        result.text)
+    pairs, ours, stock, busy = (sum(map(int, column)) for column in zip(*counts))
+    notes = ""
+    if ours or stock:
+        notes += (f"\nWith {raft}, {ours} runs failed over Hawser, and {stock} over the stock "
+                  "transport.\n")
+    if 4 * busy > pairs:
+        notes += (f"\nWith {raft}, the CPUs were nearly saturated in {busy} of the {pairs} runs, "
+                  "so they may have decided those runs instead of the transports.\n")
+    return notes
 
 
 def draws(read: Read) -> str:
     results = _load_all(read, "draws")
-    notes = "".join(_draw_caveats(*each) for each in results.items())
+    notes = "".join(_draw_notes(*each) for each in results.items())
     return table(
-        ("Raft", "scenarios compared", "lost at least once", "lost in most runs, or by a failure",
-         "what was worse (scenarios)", "failed runs: Hawser / stock"),
-        ([f"{raft}, {kind} seeds", *_draw_totals(output)]
-         for raft, result in results.items() for kind, output in _draw_sets(result).items())
-    ) + notes + footer(*results.values())
+        ("scenarios lost at least once", "fixed seeds", "new seeds",
+         "of these, lost in most runs or by a failure", "what was worse, in how many scenarios"),
+        ([raft, *_draw_totals(result)] for raft, result in results.items())
+    ) + notes + footer(read, *results.values())

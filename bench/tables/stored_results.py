@@ -12,14 +12,13 @@ FIRST = "first_table"
 
 # In the tables of tests/situations, a column with such a title belongs to the column before it.
 _OWN_TRANSPORTS = ("TCP", "rafthttp", "tonic", "asio", "libuv")
-_COLUMNS_MAX = 120
 # A table ends at a line that is no row, or at the titles of the next one.
 _TABLE = re.compile(r"^\|.*\n\|[-:|]+\n(?:\|.*\n(?!\|[-:|]+\n))*", re.MULTILINE)
 
 
 class Stored(NamedTuple):
+    name: str
     commands: list[str]
-    date: str
     version: str
     machine: str
     kernel: str
@@ -60,7 +59,7 @@ def _parse(read: Read, name: str) -> Stored:
     def values(field: str) -> list[str]:
         return re.findall(f"^{field}: (.*)", head, re.MULTILINE)
 
-    return Stored(values("command"), values("date")[0], values("version")[0], values("machine")[0],
+    return Stored(name, values("command"), values("version")[0], values("machine")[0],
                   (values("kernel") or ["an unrecorded kernel"])[0], values("caveat"), text,
                   tables_in(text))
 
@@ -116,18 +115,6 @@ def table(titles: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
     return f"{head}|---|{'--:|' * (len(titles) - 1)}\n{''.join(lines)}"
 
 
-def code_block(command: str) -> str:
-    """Returns a command as lines of a block of code, which are broken only before flags."""
-    first, *flags = re.split(r" (?=--\w)", command)
-    lines = [f"    {first}"]
-    for flag in flags:
-        if len(lines[-1]) + len(flag) < _COLUMNS_MAX:
-            lines[-1] += f" {flag}"
-        else:
-            lines.append(f"        {flag}")
-    return " \\\n".join(lines) + "\n"
-
-
 def caveat(*results: Stored) -> str:
     """Returns a paragraph with a warning if one of the results is not reliable."""
     caveats = dict.fromkeys(each for result in results for each in result.caveats)
@@ -141,13 +128,13 @@ def systems(*results: Stored) -> str:
     return f"{' and '.join(machines)}, with {' and '.join(kernels)}"
 
 
-def footer(*results: Stored) -> str:
-    """Returns when and where the results of one table were measured, and their commands."""
+def footer(read: Read, *results: Stored) -> str:
+    """Returns links to the results of one table, and their system unless it is that of FIRST."""
     machine, *others = sorted({result.machine for result in results})
     if others:
         raise ValueError(f"the results of a table must not be mixed: some are of {machine}, and "
                          f"some of {others[0]}; run bench/rerun.py for all its Rafts")
-    dates = " and ".join(sorted({result.date for result in results}))
-    commands = "".join(code_block(command) for result in results for command in result.commands)
-    return (f"{caveat(*results)}\n<details><summary>The commands, run on {dates} on "
-            f"{systems(*results)}</summary>\n\n{commands}\n</details>\n\n")
+    links = ", ".join(f"[{result.name}](results/{result.name}.txt)" for result in results)
+    system = systems(*results)
+    where = "" if system == systems(load(read, FIRST)) else f", measured on {system}"
+    return f"{caveat(*results)}\nSource: {links}{where}.\n"

@@ -89,7 +89,8 @@ CASES = {
     "markdown_links": (
         {"docs/a.md": "# A\n\n[B](b.md#gone)\n", "docs/b.md": "# B\n"},
         {"docs/a.md": "# A\n\n[B](b.md#the-end), [C](https://c), [A](#a)\n",
-         "docs/b.md": "# B\n\n## The end\n"}),
+         "docs/b.md": "# B\n\n## The end\n\n[D](../bench/results/d.txt)\n",
+         "bench/results/d.txt": ""}),
     "options_of_c": (
         {"transport/options.h": OPTIONS, "transport/tuning.h": "",
          "transport/option_names.cc": "\n"},

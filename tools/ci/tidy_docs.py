@@ -98,7 +98,10 @@ def markdown_links(tree):
                 path, _, anchor = link.partition("#")
                 target = os.path.normpath(os.path.join(os.path.dirname(page), path or "."))
                 target = target if path else page
-                if target not in tree.files and target not in directories:
+                # The tree does not read the stored results.
+                is_result = target.startswith("bench/results/")
+                if not (target in tree.files or target in directories
+                        or is_result and os.path.isfile(os.path.join(tree.root, target))):
                     yield page, number, f"link to {link}: there is no such file"
                 elif (anchor and target.endswith(".md") and
                       anchor not in _anchors(tree.text(target))):
