@@ -41,7 +41,8 @@ namespace hawser::admin {
 // available. gRPC 1.60 to 1.62 cannot limit the number of connections, and only close idle ones.
 //
 // The gRPC server restarts when tls_ca_file changes, unless lines were only added at its start or
-// end ("Reloading" in docs/security.md). With gRPC 1.60 or later, new connections are refused
+// end ("Reloading" in docs/security.md). It closes its connections, and new ones wait briefly, or
+// for about 5 s if a client has stopped reading. With gRPC 1.60 or later, they are refused instead
 // during the restart. These versions can crash on a connection that Hawser has accepted for them,
 // so gRPC itself listens at the port, and closes the port while it restarts. If the gRPC or the
 // HTTP server cannot restart with new files, it logs an error and tries again with each check of

@@ -17,6 +17,14 @@ namespace hawser {
 // and takes only a slot that has been silent for several such spans. Groups that send in turn never
 // take each other's slots.
 //
+// The encoder gives each group a new slot until the first page is full, or the table if that is
+// smaller. From then on, with n open slots, it looks at 8 random slots for a group without one:
+// - If none has been silent for 4 times n, and 4 times the wait of the group, the group gets a new
+//   slot, if the limit allows it.
+// - If one has, and the group has waited for less than n, the group keeps waiting, and its message
+//   is a record without state.
+// - If one has, and the group has waited for n or more, the group gets that slot.
+//
 // Each encoder has one object, which uses no memory before Start(). Each decision looks at a fixed
 // number of slots.
 class SlotReuse {

@@ -23,6 +23,9 @@ struct SlotState {
   uint64_t to = 0;
   uint64_t from = 0;
   uint64_t index = 0;
+  // If a leader sends n entries in each message, about n entries are committed between two
+  // messages. The prediction `commit + last_count` therefore keeps the distance between the end of
+  // the log and the commit index.
   uint32_t last_count = 0;
   uint16_t zero_fields = 0;
   uint8_t entry_zeros = 0;
@@ -48,6 +51,17 @@ inline uint64_t StateSum(uint64_t messages, const SlotState& state, uint32_t slo
 }
 
 // Returns the checksum of a short form with this tag and these fields.
+//
+// It detects lost, repeated and reordered messages. Every message increases the sum of the state by
+// 1, and an append also by the amount that it adds to index and commit index. If the sum differs by
+// d between the ends, the checksum differs for every |d| below 144, and for about 255 of 256 larger
+// values. The multiplier is 2^64 divided by the golden ratio, so its multiples stay as far from 0
+// as possible.
+//
+// The checksum also changes with any single bit of the fields, because no 8 consecutive bits of the
+// multiplier are all ones or all zeros. The other bytes outside the payload have other checks. The
+// tag, the slot number and the prefix of a page have a parity bit. The field `total` protects the
+// lengths in MIXED. Contexts, record headers and WHOLE have a CRC-32C.
 inline uint8_t ShortCheck(uint64_t fields, uint64_t state_sum) {
   return static_cast<uint8_t>(((fields + state_sum) * 0x9e3779b97f4a7c15u) >> 56);
 }

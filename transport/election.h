@@ -3,6 +3,17 @@
 
 // The members of a Raft group, and the values with which it replaces its leader early
 // (docs/elections.md).
+//
+// Even with FastElection::kDirect, the voters wait for the silence of a leader in these cases:
+// - Two processes have run with the same node id at the same time.
+// - The link has resumed on a new connection during the last Options::peer_silent_ms.
+// - The leader has stopped its transport without calling Resign. If it restarts, it can connect
+//   only after the voters have seen that silence. If the program never calls SetMembers, any node
+//   may be a leader, so every node that stops without Resign is treated this way.
+// - A leader of hashicorp/raft seems to have restarted, but node ids do not come from certificates.
+//   The new process could then be another server that has taken over the address.
+// - A killed process is very large. Linux frees its memory before it closes its sockets, and
+//   several GiB can take longer than Options::peer_suspect_ms.
 
 #include <array>
 #include <cstdint>

@@ -130,8 +130,7 @@ struct Options {
   uint32_t rdma_slot_bytes = 8 * 1024;
   // The number of receive slots for each peer. The transport also allocates an eighth as many spare
   // slots, which replace slots that leases hold, and a quarter as many send slots. All slots are
-  // registered memory, by default 2.75 MiB for each peer. Links get fewer slots, down to 64, if
-  // the process may lock too little memory.
+  // locked memory (docs/production.md).
   uint32_t rdma_receive_slots = 256;
   // The size of the part of payload_pool() that RDMA links can send without copying it. Each device
   // registers this memory when the application calls payload_pool() for the first time.
@@ -187,10 +186,9 @@ struct Options {
   uint32_t rdma_traffic_class = 0;
 
   // Compresses the entries of appends and the bodies of snapshots on gRPC links, on a separate
-  // thread and once for all peers (docs/production.md). With `stream`, the event loop compresses
-  // the appends for each peer against the last 2 MiB of them, which saves much more. With TLS, the
-  // sizes of compressed payloads can reveal something about them, and with `stream` also about
-  // other entries (docs/security.md).
+  // thread and once for all peers (docs/production.md). Even with TLS, the sizes of compressed
+  // payloads can reveal something about them, and with `stream` also about other entries
+  // (docs/security.md).
   Compression compression = Compression::kOff;
 
   // How long an unused peer from Transport::SetPeerOnDemand stays active. A connected one stays for
@@ -222,8 +220,7 @@ struct Options {
   // replaced. An application that polls late does not count as paused for up to peer_silent_ms.
   uint32_t peer_suspect_ms = 600;
 
-  // The limit for the memory of all peers and groups together (docs/production.md). A queue, or the
-  // buffer leases of one peer, may use half of the available budget.
+  // The limit for the memory of all peers and groups together (docs/production.md).
   // At least 16 MiB; 0 means the limit of the container, or else the memory of the machine.
   uint64_t memory_bytes_max = 0;
 

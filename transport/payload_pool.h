@@ -20,6 +20,10 @@ namespace hawser {
 // rest of the pool is ordinary memory, from which gRPC links can send without copying as well.
 // Buffers have powers of two as sizes, from 4 KiB to 1 MiB, and are reused.
 //
+// Links have priority for the memory that the process may lock. To use the pool with a limit of
+// 8 MiB, set rdma_pool_bytes to 3 MiB, and call Transport::payload_pool before the first link is
+// made, because that call registers the memory.
+//
 // Each Transport owns one instance. Thread-safe. The pool must outlive its buffers.
 class PayloadPool {
  public:

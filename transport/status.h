@@ -26,6 +26,7 @@ enum class PeerState : uint8_t {
   kIdle,        // There is no link, and none is being opened.
   kConnecting,  // A link is being opened.
   kSettling,    // There is a link, but at least one direction cannot carry messages yet.
+                // This normally lasts one round trip.
   kUp,          // Messages can be sent in both directions.
 };
 

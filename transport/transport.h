@@ -54,7 +54,31 @@ using MemoryCharge = std::shared_ptr<void>;
 //
 // A process has one Transport for each node id, usually one in total. The application creates and
 // owns it. The Transport owns its sockets, its buffers and, except in LoopMode::kPoll, a thread for
-// its event loop. docs/architecture.md lists the threads for work that can block.
+// its event loop. Whatever can block or is slow has a further thread:
+//
+//   a thread                                    exists
+//   writes log lines to stderr                  once for the process
+//   looks up a host name                        for each lookup
+//   reads or writes a snapshot's file, pipe     for each transfer, unless the application passes an
+//     or socket                                 executor for the file; Stop does not wait for it
+//   stores received snapshots                   in the C interface
+//   reloads certificates                        with TLS
+//   compresses payloads, and another one        with Options::compression
+//     trains dictionaries
+//   sends keepalives                            with Options::fast_election in LoopMode::kPoll
+//   calls the kernel and the firmware of        if there are any
+//     RDMA devices
+//   writes recordings                           with Options::record_directory
+//   serves the admin service from copies of     several, with an admin server
+//     the state
+//
+// These are Hawser's only effects on the whole process:
+// - After the first line for stderr, an atexit function waits up to 200 ms for log lines.
+// - The C interface delivers streamed bodies through socket pairs. After the first such body,
+//   pthread_atfork handlers close Hawser's ends of these sockets in every forked child process.
+// - If RDMA may be used, libibverbs and librdmacm are loaded with global symbols. Before Linux
+//   5.12, ibv_fork_init is called.
+// - gRPC's default health service is enabled while an admin server starts.
 //
 // Threads: every method can be called on any thread unless its comment says otherwise. The
 // callbacks run one at a time, on the thread that runs the event loop (see LoopMode).
@@ -176,6 +200,13 @@ class Transport {
   // RaftHandler::OnUnreachable. `hold` determines who owns the bytes of the message (see Hold).
   // If the environment has HAWSER_SELF_CHECK=1 when the transport is created, the process aborts
   // when memory has changed before its Hold is released. This check is meant for tests.
+  // In a fallback, the Holds of payloads that the RDMA card was sending are released when the peer
+  // has fallen back too.
+  //
+  // Waking the event loop takes longer than writing a message. If the loop's own thread sleeps and
+  // nothing is in flight to the peer, the calling thread therefore writes to the link itself. Send
+  // needs at most 6 KB of its caller's stack, so it can run on a coroutine. With TLS, allow 8 KB,
+  // most of which OpenSSL needs.
   SendResult Send(NodeId node, GroupId group, const MessageView& message, Hold hold = {});
 
   // Like Send for each of `messages` in turn, which can be for any groups and nodes. Sets each
@@ -283,6 +314,21 @@ class Transport {
   void Resign();
 
   // --- Memory ---
+  //
+  // Without a Hold, an RDMA link first copies a message into the queue if it is larger than the
+  // free part of the send ring, or if another thread sends it while the event loop is busy. A link
+  // that encrypts reads a large entry with a Hold straight from the application's memory, which
+  // need not be registered. It copies an entry without a Hold first, and encrypts it in a second
+  // pass.
+  //
+  // Without encryption, MACs, checksums and a recording, the NIC reads a payload in place if it has
+  // at least 8 KiB, is sent with a Hold, and lies in the first rdma_pool_bytes of payload_pool() or
+  // in memory that was passed to RegisterMemory. This works for up to three entries in a frame.
+  // Payloads of up to an eighth of a slot are still copied if they can share a frame.
+  //
+  // A process with registered memory may fork, but the child must not use the transport. Before
+  // Linux 5.12 and rdma-core 35, the child lacks every page with registered memory, so register
+  // only whole pages there.
 
   // Returns a pool of buffers that RDMA links can send without copying them. gRPC links can do this
   // with any memory. If this node has RDMA, the first call registers rdma_pool_bytes with the
@@ -295,6 +341,12 @@ class Transport {
   // munmap, mremap, or madvise with MADV_DONTNEED, MADV_FREE or MADV_REMOVE, the NIC would send
   // their old bytes. Freeing heap memory can cause such calls. A link that encrypts, as it does by
   // default with TLS, gains nothing from registered memory (docs/rdma.md).
+  //
+  // Files are not registered because truncating one replaces its pages. That includes a memfd and a
+  // file on hugetlbfs. Payloads are also copied from System V shared memory, from a static array
+  // that shares a page with the program's file, and in a process that cannot read /proc/self/maps.
+  // The log says so once.
+  //
   // Errors: InvalidArgument (`memory` is empty), ResourceExhausted (there are already 64
   // registrations, or no device accepts the memory).
   absl::StatusOr<std::unique_ptr<MemoryRegistration>> RegisterMemory(absl::Span<char> memory);
@@ -379,6 +431,15 @@ class Transport {
   // A group gets up to a third of what is free, and the groups of a node together half. A charge
   // that is too large for that passes on top of the limit, unless the group already keeps more than
   // `bytes`. Each node has one such charge at a time, or up to four if they last over 2 s.
+  //
+  // The other users of this budget, which is Options::memory_bytes_max, have these shares:
+  // - One queue gets half of what all other users leave free. A queued message counts as twice its
+  //   payload, plus 112 bytes per entry, plus 512 bytes. While the queued responses to one peer's
+  //   calls exceed the share of a queue, further responses over 1 KiB fail.
+  // - The messages of one peer that the application holds, by buffer leases or charges, get half of
+  //   what all other users leave free.
+  // - All snapshots and other transfers get a sixteenth of the budget, or up to half if many of
+  //   them stall.
   MemoryCharge Charge(NodeId node, GroupId group, uint64_t bytes);
 
   // Counts a message to `node` that the application has refused itself, for example because its own

@@ -8,6 +8,9 @@ hawser-card: Runs programs over an emulated RDMA card, and cuts or restores its 
 Programs with the same DIRECTORY reach each other. Their nodes need the option
 rdma_listen_address=192.0.2.1:0, and either TLS or allow_insecure_network.
 The card aborts a program that breaks a rule of RDMA, unless HAWSER_CARD_STRICT is 0.
+It is loaded with LD_PRELOAD, and hides real cards from the program, also from
+hawserctl doctor. A child that starts after DIRECTORY was removed, or as another user,
+prints a warning and runs without the card.
 
     hawser-card run DIRECTORY PROGRAM [ARGUMENT...]
     hawser-card cut DIRECTORY

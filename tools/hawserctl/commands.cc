@@ -14,9 +14,16 @@ constexpr Command kCommands[] = {
      "trip, and the messages that are queued and lost. WHY explains what is unusual. Endpoints\n"
      "are listed if calls to them were refused or have expired.\n"
      "--wide prints all columns and all endpoints. SAVED compares the encoded messages with\n"
-     "raftpb. UP/FALL counts the switches from gRPC to RDMA, and the fallbacks after a failure.\n",
+     "raftpb. UP/FALL counts the switches from gRPC to RDMA, and the fallbacks after a failure.\n"
+     "LOST counts all losses, including heartbeats that expired before the first connection.\n"
+     "A narrow terminal gets fewer columns and shorter names. A stream that is shown as down or\n"
+     "drained has the state idle in JSON.\n",
      &RunStreams},
-    {"stream", "NODE", "shows all details of the stream to one peer", "", &RunStream},
+    {"stream", "NODE", "shows all details of the stream to one peer",
+     "For each direction and type of message, SHORT FORM counts the messages that were encoded\n"
+     "without their predictable fields. SAVED compares the ENCODED size, before compression, with\n"
+     "AS RAFTPB, which estimates the size of etcd's protobuf messages.\n",
+     &RunStream},
     {"top", "", "shows rates, latencies and the busiest groups every 2 seconds",
      "Latencies are those of the last 2 seconds. --updates=N exits after N updates.\n", &RunTop},
     {"events", "[NODE]", "prints what has happened in the last hour, with times in UTC",
@@ -38,7 +45,9 @@ constexpr Command kCommands[] = {
     {"metrics", "", "prints all metrics in the text format of Prometheus", "", &RunMetrics},
     {"watch", "[NODE...]", "prints changes of the streams until it is interrupted",
      "Prints all streams first, then a line for each change of link, state, reason, epoch or\n"
-     "losses. --counters prints all streams at each interval; --updates=N exits after N updates.\n",
+     "losses. --counters prints all streams at each interval; --updates=N exits after N updates.\n"
+     "A line has the link in use and the reason for it, the state of the stream, the epoch of\n"
+     "each direction, and the messages that this node has lost.\n",
      &RunWatch},
     {"pin", "NODE grpc|rdma", "sends messages to a peer on one kind of link (needs permission)",
      "Messages to the peer use this link whenever it is up, until the stream is released.\n"
@@ -59,6 +68,8 @@ constexpr Command kCommands[] = {
      "Sends at most 640 KiB on each link. --address can contain both admin servers, with a comma.\n"
      "By default, the one of the peer is expected on the same port. Exits with 1 if anything is "
      "bad.\n"
+     "It reports the best of 8 pings and 8 short bursts on each link, so it underestimates the\n"
+     "bandwidth of TCP over long distances.\n"
      "\n"
      "Without a node, reports which links this machine can use, and how to enable RDMA.\n"
      "Tries each IP address as a node does, and explains failures from devices, ports, kernel\n"

@@ -82,7 +82,8 @@ std::string Usage() {
   }
   absl::StrAppend(&text, "    help COMMAND             explains a command\n",
                   "    --version                prints the version\n\n",
-                  "Begin with cluster. NODE is the name or the id of a node.\n\n",
+                  "Begin with cluster. NODE is the name or the id of a node. id:7 always\n"
+                  "means the node with the id 7. The output has a node's name, or else its id.\n\n",
                   "Flags are also read from ", kFlagFile, ", or from the file that ",
                   kFlagFileVariable,
                   "\nnames, one on each line. Those on the command line "

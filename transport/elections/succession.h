@@ -21,6 +21,11 @@ namespace hawser {
 // A voter campaigns only if it could win a pre-vote among those that have lost the leader: they are
 // a majority, and none of them has a better log. Such voters take turns, the best log first, so
 // that their votes do not split. Elections has an instance for each group without a leader.
+//
+// The first voter waits about 20 ms for missing reports. If no term begins, the next one follows
+// after about 150 ms. It waits a second longer if the first candidate still responds, because that
+// candidate's disk may be slow. The wait also grows if many groups have lost the same leader.
+//
 // Performs no I/O and reads no clock.
 class Succession {
  public:

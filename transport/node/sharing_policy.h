@@ -19,6 +19,7 @@ namespace hawser {
 //
 // A Raft that sends one message to each peer and then syncs loses nothing, because these are
 // written at once. The messages of a Raft that sends many wait for its return, and share a write.
+// Calls and large messages wait too.
 //
 // Each Loop has one instance. Loop thread only.
 class SharingPolicy {

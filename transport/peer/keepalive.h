@@ -26,6 +26,11 @@ namespace hawser {
 // 100 ms for a turn that happens anyway. A link without messages may be silent for a tenth of
 // Options::peer_silent_ms. A PING is still sent once in ten beats, to measure the round trip.
 //
+// Keepalives delay the recovery from a brief outage on a long path. The connection of a stock
+// transport falls silent, so Linux soon retransmits the last lost packet. Each keepalive restarts
+// that timer. The old connection therefore recovers later, and a new one still needs its round
+// trips.
+//
 // Each Session has one instance. Loop thread only.
 class Keepalive {
  public:

@@ -14,6 +14,7 @@ namespace hawser {
 // When a proxy returns, all nodes would start TLS handshakes at once, in both directions, and delay
 // the few that carry heartbeats. A follower therefore does not dial for a while, unless the outage
 // is short, and the others dial at short intervals. Appends and heartbeats show who leads.
+// The follower dials for 0.1 s after the reset, and then pauses for 0.4 s.
 //
 // Each Peer has one instance, which it uses only with TLS. Performs no I/O and reads no clock.
 class DialOrder {

@@ -25,6 +25,11 @@ class Session;
 // is also repeated, so that the end of a gap in the network is noticed at once. The more peers are
 // dialed in this way, the longer are the intervals, so that all get about 400 requests in a second.
 //
+// During such a gap, the request is repeated every 20 ms, and later every 60 ms, at all addresses
+// of the peer. The link resumes on the first connection that works, unless the old one has
+// recovered by then. A handshake is retried in the same way, up to three times, if its packets stay
+// unacknowledged or no HELLO arrives for 500 ms.
+//
 // Each Peer has one instance for each kind of link. Performs no I/O. Loop thread only.
 class Dialer {
  public:

@@ -71,7 +71,24 @@ struct LinkSelection {
   int attempts_for_proof = 0;
 };
 
-// Returns the choice that follows `was`. Has no side effects.
+// Returns the choice that follows `was`. Has no side effects. The first rule that applies decides,
+// and the numbers in rules 5 and 6 are the defaults of Tuning:
+// 1. If only one link is up, it is used, unless the policy is only RDMA.
+// 2. If one of the nodes cannot or may not use RDMA, gRPC is used.
+// 3. A pinned link is used while it is up.
+// 4. Messages on RDMA stay there, unless the path becomes slow. A link that has become slow stays
+//    open, and is measured again after 10 s instead of the delay of rule 6. If it is soon slow
+//    again, that wait doubles, up to five minutes.
+// 5. If RDMA is lost five times in a minute, it is not used for five minutes. The count starts
+//    again when both links have ended, as after a reset of TCP. A timeout of rdma_silent_ms counts
+//    toward this quarantine only if reconnecting fails.
+// 6. If RDMA has failed, or a new link was slower than gRPC (rule 7), RDMA is tried again with a
+//    delay that doubles from 0.1 to 30 s, until RDMA has lasted for 10 s. Another path, or a device
+//    that has changed, is tried at once.
+// 7. A new RDMA link is measured with eight round trips, and is used if the fastest of them is at
+//    least as fast as a round trip on gRPC. It is also used if the peer has chosen it, unless this
+//    node has already fallen back from a slow path to that peer. A path that drops large packets is
+//    never used ("Probes" in docs/reference/wire_format.md).
 LinkSelection Select(const Tuning& tuning, const LinkSelection& was, const LinkFacts& facts);
 
 }  // namespace hawser

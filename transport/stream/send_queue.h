@@ -20,6 +20,10 @@ namespace hawser {
 
 // Contains the queued messages of one peer, by lane, in the order in which they were accepted.
 //
+// A turn sends only a few thousand messages of each lane. Three rare events make the event loop
+// scan a whole queue: an outage begins or ends, a message exceeds the peer's limits, or the loop
+// resumes after a pause. In the first two cases, the losses of all groups are reported together.
+//
 // The AdmissionControl limits the number of messages. Each peer has one instance, which does not
 // own the messages. Loop thread only.
 // Invariant: heartbeats_ contains the queued heartbeat of each group that a newer one can replace.

@@ -22,6 +22,9 @@ struct FrameTally {
 // RDMA, PINGs on gRPC follow each other. Each of those shows that both event loops have read their
 // links. The path is to blame if there were more of them than the messages in front can explain.
 //
+// The check assumes that queued messages leave at 400 Mbit/s. On a path that is at least that fast,
+// a slow handler, a paused process and load therefore cause no switch.
+//
 // Each LinkChoice has one instance. Performs no I/O and reads no clock.
 class SlowRdmaCheck {
  public:

@@ -8,15 +8,15 @@
 
 namespace hawser {
 
-// The state machines. docs/architecture.md describes their states in "State machines".
+// The state machines. The comments of each enum explain its states.
 enum class Machine : uint8_t {
-  kPeer,       // PeerState.
-  kSession,    // SessionState.
-  kSend,       // SendState.
-  kReceive,    // ReceiveState.
-  kSelector,   // SelectorState.
-  kTransfer,   // TransferState.
-  kCardWatch,  // CardWatch::State.
+  kPeer,       // PeerState (status.h): whether a stream has a link, and can carry messages.
+  kSession,    // SessionState (session.h): how far the handshake of a link has come.
+  kSend,       // SendState (streams.h): whether a direction has an epoch, or switches to the next.
+  kReceive,    // ReceiveState (streams.h): the same for the other direction.
+  kSelector,   // SelectorState (link_reason.h): which link is chosen, and why.
+  kTransfer,   // TransferState (outgoing_transfer.h): how far a streamed body has come.
+  kCardWatch,  // CardWatch::State (card_watch.h): what the first step of a fallback waits for.
 };
 
 inline constexpr int kMachineCount = 7;

@@ -43,7 +43,8 @@ class GrpcStreamOwner {
 };
 
 // Packs each frame into a gRPC message, and extracts the frames from received messages. Payloads
-// with a Hold are sent without a copy.
+// with a Hold are sent without a copy. The link does not use io_uring, because a turn makes only a
+// few small writes.
 //
 // Created and owned by a GrpcConnection. Loop thread only.
 class GrpcLink final : public Link {

@@ -28,11 +28,30 @@ namespace hawser {
 // Devices can appear and disappear at any time. Links on a device that was removed end immediately,
 // and everything on the device is destroyed.
 //
+// Some drivers, such as soft-RoCE, remove a device only when all programs have closed it. librdmacm
+// never closes the machine's last device, and opens the unused ones after a removal, so such a
+// removal can wait until the process exits.
+//
 // The RdmaConnector makes the calls that can block, on a thread of its own. The loop thread polls
 // the completion queues and makes all decisions.
 //
 // The event loop polls until SpinUntilNs (spin.h has the rules). After that, PrepareSleep requests
 // notifications from all completion queues, and the poller sleeps.
+//
+// Keep these rules for connections and events:
+// - Each event is acknowledged exactly once, or destroying its queue would hang.
+// - A queue pair and its completion queue are destroyed together and never reused, so no completion
+//   outlives its link.
+// - A disconnect event ends the link, because the receive queue may not be flushed.
+// - The first frame also establishes a link, because the last message of the setup can be lost.
+// - Both sides set the timeout and the retries. Otherwise, noticing a dead host takes 17 s, and 7
+//   retries can mean infinitely many. PINGs watch an idle link.
+// - The MTU, the hop limit and the GID index come from the route. A link uses the smaller MTU of
+//   its two ports.
+// - Asynchronous events are not read, because that would take them from other users of the device
+//   in the process.
+// - ibv_fork_init hides registered pages from a child process. It is therefore called only if the
+//   kernel needs it, and links have their own pages.
 //
 // rdma_connect.cc connects, and rdma_provider.cc does everything else.
 //

@@ -16,6 +16,9 @@ inline constexpr uint32_t kBriefSpinUs = 50;
 // that limit. Members that sleep are too slow for TrafficSpin, but reach this rate. Waits count
 // with their length, so that the few quick messages of an occasional write start no polling.
 //
+// With a limit of 500 us, polling begins at about 4,000 evenly spaced frames per second, or 7,000
+// at random times.
+//
 // Each RdmaProvider has one instance. Loop thread only.
 class LoadSpin {
  public:

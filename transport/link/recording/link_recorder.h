@@ -96,7 +96,9 @@ inline constexpr uint64_t kRecordingBytesMax = uint64_t{1} << 30;
 inline constexpr size_t kRecordingWaitingBytesMax = size_t{64} << 20;
 
 // Writes two files for each link, one per direction, into an existing directory. If writing a file
-// fails or takes too long, logs the reason and stops recording.
+// fails or takes too long, logs the reason and stops recording. A link that resumes on a new
+// connection keeps its files. Each frame is written at once, so the files of a killed process lack
+// only its last moments.
 //
 // Each Transport with a record_directory owns one instance. Loop thread only. The files are written
 // on a thread of their own, because a disk can be slow. They are complete when the recorder was

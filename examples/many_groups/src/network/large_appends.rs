@@ -3,6 +3,9 @@
 //! raft-rs repeats a probe for each response to a heartbeat. If an append needs longer than that, its copies pile
 //! up in the queue, and each later step waits behind all of them. So the last large append to each replica is
 //! open until a response or a loss ends it, and its repetitions are dropped.
+//!
+//! An append above this node's `message_bytes_max` travels as a streamed body. If only the receiver's limit is
+//! too low, the first such append is lost, and its repetition travels as a streamed body.
 
 use fxhash::FxHashMap;
 use raft::prelude::{Message, MessageType};
