@@ -97,8 +97,8 @@ class RaftNetwork : private RaftHandler {
     WarnOfTypeNumbers();
     if constexpr (Conversion::kMissesFurther) {
       warnings_.Write(
-          "only the fields of your ViewOf arrive, because the messages lack etcd's names; "
-          "define GetFurther and SetFurther in your Fields");
+          "only the fields of your ViewOf arrive, because your Fields has no public GetFurther and "
+          "SetFurther for these messages; see protobuf_fields.h");
     }
     for (const NodeId node : removed) Remove(node, Cause::kRestored);
     for (const auto& [node, address] : addresses) {

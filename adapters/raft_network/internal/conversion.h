@@ -17,6 +17,7 @@
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
 #include "adapters/raft_network/further_fields.h"
+#include "adapters/raft_network/internal/common_fields.h"
 #include "adapters/raft_network/internal/field_names.h"
 #include "adapters/raft_network/plain_fields.h"
 #include "adapters/raft_network/protobuf_fields.h"
@@ -89,9 +90,11 @@ struct Conversion {
   static_assert(kHasFurther == kDetected<SetFurtherResult, Fields, Message>,
                 "Fields needs both GetFurther and SetFurther, as protobuf_fields.h declares them");
 
-  // True if nobody looks for further fields, because Message is a class with other names.
+  // True if nobody looks for further fields, because Message is a class with other names, or
+  // because Fields hides the functions of its base.
   static constexpr bool kMissesFurther =
-      kIsProtobuf<Message> && !kHasKnownNames<Message> && !kHasFurther;
+      !kHasFurther && ((kIsProtobuf<Message> && !kHasKnownNames<Message>) ||
+                       std::is_base_of_v<CommonFields<Message>, Fields>);
 
   // Adds the further fields of `message` to `view`, which ViewOf has made with `storage->entries`.
   static absl::Status AddFurther(const Message& message, ViewStorage* storage, MessageView* view) {

@@ -193,6 +193,15 @@ TEST(ProtobufFieldsTest, StructForOtherNamesCanDerive) {
   EXPECT_FALSE((Conversion<ports::Message, RouteFields>::kMissesFurther));
 }
 
+struct HidingFields : private ProtobufFields<ports::Message> {
+  using ProtobufFields::CopyOf;
+  using ProtobufFields::ViewOf;
+};
+
+TEST(ProtobufFieldsTest, StructThatHidesItsBaseMissesFurtherFields) {
+  EXPECT_TRUE((Conversion<ports::Message, HidingFields>::kMissesFurther));
+}
+
 TEST(ProtobufFieldsTest, TypesWithOtherNumbersAreNamedAndLargeOnesAreInvalid) {
   EXPECT_EQ(MisnumberedTypes<ports::Message>(), "MsgTransferLeader is 11 instead of 13");
   ports::Message message;
