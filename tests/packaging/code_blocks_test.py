@@ -9,7 +9,7 @@ import installed
 # The sources of each page. examples_test, go_test and rust_test compile them with an installed
 # Hawser and run them.
 SOURCES = {
-    "README.md": ("examples/my_raft.cc",),
+    "README.md": ("examples/ready_loop.cc",),
     "docs/c_api.md": ("examples/snapshot_pipe.c",),
     "docs/go.md": ("adapters/go/examples/echo/main.go",),
     "docs/hashicorp.md": ("adapters/go/hashicorp/example_test.go",),
