@@ -36,9 +36,9 @@ enum class UnknownPeerVerdict : uint8_t {
 // Receives the messages and events of one Transport. Implemented by the application.
 //
 // The callbacks run one at a time, on the thread that runs the event loop: a thread of the
-// transport, or one inside Transport::Poll (see LoopMode). Callbacks must not block. Work that
-// takes long belongs into a queue of the application. Callbacks can call every method of Transport;
-// Stop and RemovePeer take effect at the end of the turn.
+// transport, or one inside Transport::Poll (see LoopMode). Callbacks must not block or throw. Work
+// that takes long belongs into a queue of the application. Callbacks can call every method of
+// Transport; Stop and RemovePeer take effect at the end of the turn.
 //
 // The handler must not be destroyed before the transport has stopped.
 class RaftHandler {

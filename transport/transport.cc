@@ -269,7 +269,9 @@ absl::StatusOr<std::unique_ptr<Transport>> Transport::Create(const Options& opti
 }
 
 Transport::Transport(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
-Transport::~Transport() = default;
+
+// The last callbacks can use the transport, so they run before `impl_` is destroyed.
+Transport::~Transport() { impl_->node.Stop(0); }
 
 absl::Status Transport::Start() { return impl_->node.Start(); }
 

@@ -195,8 +195,9 @@ class Loop final : public LoopThread, public LinkAcceptor {
   // Makes the thread that has got the loop from the LoopOwner the loop thread.
   void EnterAsOwner();
   // Runs the loop until there is news, it stops, or `deadline_ns` has passed, and then gives it up.
-  // Returns true if there is news.
-  bool RunAsPoller(int64_t deadline_ns);
+  // Returns true if there is news. A callback that throws ends the process, as on the own thread,
+  // because the loop would keep its owner for ever.
+  bool RunAsPoller(int64_t deadline_ns) noexcept;
   // Returns true if messages or commands wait for a turn.
   bool HasWaitingWork() const { return InboxWaits() || core_->HasUnwritten(); }
   // Sets the time of the turn when the poller calls the transport, and returns it. Adds the pause

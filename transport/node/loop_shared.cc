@@ -56,7 +56,7 @@ ABSL_ATTRIBUTE_HOT int Loop::Poll(int64_t deadline_ns) {
   return 0;
 }
 
-ABSL_ATTRIBUTE_HOT bool Loop::RunAsPoller(int64_t deadline_ns) {
+ABSL_ATTRIBUTE_HOT bool Loop::RunAsPoller(int64_t deadline_ns) noexcept {
   const LogScope log = core_->turn()->MakeLogScope();
   EnterAsOwner();
   const auto must_return = [this] {
