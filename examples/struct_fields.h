@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <string>
+#include <type_traits>
 #include <vector>
 
 #include "absl/strings/numbers.h"
@@ -18,6 +19,12 @@
 // A derived class may add fields to the bytes of these functions, so those bytes never change.
 template <typename Message>
 class StructFields {
+  // A derived class can serve a struct whose snapshot has other names.
+  template <typename T, typename Metadata = decltype(T::snapshot.metadata)>
+  using IfJoint = std::enable_if_t<
+      hawser::raft_network_internal::kIsConfState<decltype(Metadata::conf_state)>,
+      std::void_t<decltype(T::snapshot.data), decltype(Metadata::index), decltype(Metadata::term)>>;
+
  public:
   static hawser::MessageView ViewOf(const Message& message,
                                     std::vector<hawser::EntryView>* entries) {
@@ -38,6 +45,24 @@ class StructFields {
   }
   static bool SetSnapshot(const std::string& text, const std::string& data, Message* message) {
     return hawser::PlainFields<Message>::SetSnapshot(text, data, message);
+  }
+
+  // Carries the lists of a joint change, for which the bytes above have no place.
+  template <typename T = Message, typename = IfJoint<T>>
+  static absl::Status GetFurther(const Message& message, hawser::MessageType type,
+                                 hawser::FurtherFields* further) {
+    if (type != hawser::MessageType::kSnap) return absl::OkStatus();
+    const std::string whole = hawser::PlainFields<Message>::SnapshotMetadata(message);
+    if (whole != SnapshotMetadata(message)) further->of_message = whole;
+    return absl::OkStatus();
+  }
+  template <typename T = Message, typename = IfJoint<T>>
+  static bool SetFurther(const hawser::FurtherFields& further, Message* message) {
+    Message whole{};
+    whole.snapshot.metadata = message->snapshot.metadata;
+    if (!SetSnapshot(further.of_message, "", &whole)) return false;
+    message->snapshot.metadata = whole.snapshot.metadata;
+    return true;
   }
 };
 

@@ -49,7 +49,7 @@ namespace hawser {
 // received. Message is a protobuf class or a plain struct. Fields converts it: protobuf_fields.h
 // and plain_fields.h have the defaults, and describe how to write another conversion.
 //
-// Call Start first, and all methods except Wake on the Raft's thread.
+// Call Start first and only once, and all methods except Wake on the Raft's thread.
 template <typename Message, typename Fields = raft_network_internal::DefaultFields<Message>>
 class RaftNetwork : private RaftHandler {
  public:
@@ -121,11 +121,20 @@ class RaftNetwork : private RaftHandler {
   // on, and its on_removed runs. Its id cannot be used again. So pass the states in the order of
   // the log, and begin with the one from which the Raft replays it.
   //
+  // If its fields have other names than in plain_fields.h, copy them to a struct with those names.
+  // Otherwise, a struct fails the build, and a protobuf message removes nobody and logs a warning.
+  //
   // Deprecated: a list of ids sets only the voters, and removes nobody.
   template <typename ConfState = std::vector<NodeId>>
   void SetMembers(const ConfState& conf_state) {
     if constexpr (raft_network_internal::kIsConfState<ConfState>) {
-      SetConfiguration(raft_network_internal::ConfigurationOf(conf_state));
+      const auto lists = raft_network_internal::ConfigurationOf(conf_state);
+      if (raft_network_internal::HasOtherFields(conf_state)) {
+        warnings_.Write("a ConfState has a field without etcd's name, so it removes no member");
+      } else {
+        RemoveDeparted(lists);
+      }
+      ShowMembers(lists);
     } else {
       SetMembers<ConfState>(conf_state, {});
     }
@@ -154,8 +163,8 @@ class RaftNetwork : private RaftHandler {
     }
   }
 
-  // Passes everything that has arrived to the Raft. If there is nothing, waits up to `patience`,
-  // and runs the event loop meanwhile, so do not hold a lock that Options::log_sink, or the
+  // Passes everything that has arrived to the Raft. If there is nothing, waits up to `patience`.
+  // Runs the event loop even without waiting, so do not hold a lock that Options::log_sink, or the
   // callback of one of your calls, takes.
   // If this member has been removed, also waits up to 5 s until its last messages have arrived.
   void Deliver(std::chrono::nanoseconds patience = {}) {
@@ -225,7 +234,7 @@ class RaftNetwork : private RaftHandler {
     return transport_->SetPeerOnDemand(node, {address});
   }
 
-  void SetConfiguration(const raft_network_internal::Configuration& lists) {
+  void RemoveDeparted(const raft_network_internal::Configuration& lists) {
     for (const NodeId node : departures_.Update(options_.node_id, lists)) {
       Remove(node, Cause::kDeparted);
     }
@@ -235,7 +244,6 @@ class RaftNetwork : private RaftHandler {
       warnings_.Write(absl::StrCat("member ", member.node, " is refused, because it was removed ",
                                    "before; a new member needs a new id"));
     }
-    ShowMembers(lists);
   }
 
   void ShowMembers(const raft_network_internal::Configuration& lists) {

@@ -139,6 +139,16 @@ TEST(RaftNetworkCompatTest, DerivedFieldsKeepTheirBytes) {
   }
 }
 
+TEST(RaftNetworkCompatTest, DerivedFieldsCarryTheListsOfAJointChange) {
+  struct Derived : StructFields<Extended> {};
+  Today<Extended, Derived> one(OptionsOf(1));
+  Today<Extended, Derived> two(OptionsOf(2));
+  Connect(&one.network, 1, &two.network, 2);
+  const Extended arrived = Pass(&one, &two, SnapshotFor(2, {4, 5}));
+  EXPECT_EQ(arrived.snapshot.data, "state");
+  EXPECT_EQ(PlainFields<Extended>::SnapshotMetadata(arrived), "10;9;1,2;3;4,5;;0");
+}
+
 // The Fields of the copy stand for those that an application has written itself.
 TEST(RaftNetworkCompatTest, OnlyRemoveMemberRemovesIfTheMembersAreLists) {
   Today<Message, version_0_3_4::ProtobufFields<Message>> one(OptionsOf(1));

@@ -627,6 +627,18 @@ TEST(RaftNetworkTest, OnlyARaftWithoutAnEventLoopSharesThatOfTheTransport) {
   EXPECT_EQ(b.network.transport()->Poll(absl::InfinitePast()), -1);
 }
 
+TEST(RaftNetworkTest, ConfStateWithAnUnknownListRemovesNobodyUntilThatIsEmpty) {
+  Recorder<Message> a(OptionsOf(1));
+  a.network.SetMembers(StateOf({1, 2, 3}));
+  auto joint = StateOf({1, 4, 5});
+  for (const NodeId node : {1, 2, 3}) joint.mutable_unknown_fields()->AddVarint(15, node);
+  a.network.SetMembers(joint);
+  EXPECT_EQ(a.network.removed(), std::set<NodeId>{});
+  EXPECT_EQ(a.LinesWith("removes no member"), 1);
+  a.network.SetMembers(StateOf({1, 4, 5}));
+  EXPECT_EQ(a.network.removed(), (std::set<NodeId>{2, 3}));
+}
+
 TEST(RaftNetworkTest, DeliverWaitsAlsoAfterTheRemoval) {
   Recorder<Message> a(OptionsOf(1));
   a.network.SetMembers(StateOf({1, 2}));

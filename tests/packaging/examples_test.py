@@ -311,12 +311,15 @@ class ExamplesTest(unittest.TestCase):
         source = structs.split("struct Ready")[0] + """}
             #endif
             #include "hawser/adapters/raft_network/raft_network.h"
-            hawser::RaftNetwork<toy::Message> network({});"""
+            hawser::RaftNetwork<toy::Message> network({});
+            struct Lists { std::vector<uint64_t> voters, votersOutgoing; };
+            void Apply() { network.SetMembers(Lists()); }"""
         flags = self.flags_of("--cflags", "hawser-raft-network")
         result = subprocess.run([*CXX, "-fsyntax-only", "-xc++", "-", *flags], input=source,
                                 capture_output=True, text=True, check=False)
-        self.assertRegex(result.stderr,
-                         r"(?s)StructHasAFieldThatWouldNotArrive[^\n]*toy::Entry.*error")
+        for struct in ("toy::Entry", "Lists"):
+            self.assertRegex(result.stderr,
+                             rf"(?s)StructHasAFieldThatWouldNotArrive[^\n]*{struct}.*error")
 
     def test_certificates_are_added_for_further_nodes(self) -> None:
         directory = os.path.join(self.scratch, "certificates")

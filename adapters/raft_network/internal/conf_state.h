@@ -3,9 +3,11 @@
 
 // Reads the ConfState of a port, which is a protobuf class or a plain struct.
 
+#include <utility>
 #include <vector>
 
 #include "adapters/raft_network/internal/field_names.h"
+#include "adapters/raft_network/internal/struct_check.h"
 #include "transport/types.h"
 
 namespace hawser::raft_network_internal {
@@ -36,6 +38,32 @@ template <typename ConfState>
 Configuration ConfigurationOf(const ConfState& state) {
   return {IdsIn<VotersField<ConfState>>(state), IdsIn<field::learners>(state),
           IdsIn<field::voters_outgoing>(state), IdsIn<field::learners_next>(state)};
+}
+
+template <typename T>
+using SerializedSize = decltype(std::declval<const T&>().ByteSizeLong());
+
+template <typename Field, typename ConfState>
+void ClearIfPresent(ConfState* state) {
+  if constexpr (kHas<Field, ConfState>) Field::Clear(state);
+}
+
+// Returns true if a protobuf `state` has a value in a field with another name, which can be a list
+// of members. A struct with such a field fails the build.
+template <typename ConfState>
+bool HasOtherFields(const ConfState& state) {
+  if constexpr (kDetected<SerializedSize, ConfState>) {
+    ConfState rest = state;
+    VotersField<ConfState>::Clear(&rest);
+    ClearIfPresent<field::learners>(&rest);
+    ClearIfPresent<field::voters_outgoing>(&rest);
+    ClearIfPresent<field::learners_next>(&rest);
+    ClearIfPresent<field::auto_leave>(&rest);
+    return rest.ByteSizeLong() != 0;
+  } else {
+    RequireKnownLists(state);
+    return false;
+  }
 }
 
 }  // namespace hawser::raft_network_internal

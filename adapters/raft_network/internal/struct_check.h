@@ -44,22 +44,27 @@ void StructHasAFieldThatWouldNotArriveSeePlainFields(const T& part) {
 
 #undef HAWSER_KNOWN_FIELDS
 
+// Compiles only if all fields of a ConfState have the names that plain_fields.h lists.
+template <typename State>
+void RequireKnownLists(const State& state) {
+  constexpr int kOfState = 1 + kHas<field::learners, State> + kHas<field::voters_outgoing, State> +
+                           kHas<field::learners_next, State> + kHas<field::auto_leave, State>;
+  StructHasAFieldThatWouldNotArriveSeePlainFields<kOfState>(state);
+}
+
 // Compiles only if PlainFields converts all fields of Message and its parts.
 template <typename Message>
 void RequireKnownFields(const Message& message) {
   using Entry = typename decltype(message.entries)::value_type;
-  using State = decltype(message.snapshot.metadata.conf_state);
   constexpr int kOfMessage =
       12 + kHasNumber<field::vote, Message> + kHas<field::responses, Message> +
       kHasNumber<field::commit_term, Message> + kHasNumber<field::request_snapshot, Message> +
       kHasNumber<field::priority, Message>;
-  constexpr int kOfState = 1 + kHas<field::learners, State> + kHas<field::voters_outgoing, State> +
-                           kHas<field::learners_next, State> + kHas<field::auto_leave, State>;
   StructHasAFieldThatWouldNotArriveSeePlainFields<kOfMessage>(message);
   StructHasAFieldThatWouldNotArriveSeePlainFields<4 + kHasContextBytes<Entry>>(Entry{});
   StructHasAFieldThatWouldNotArriveSeePlainFields<2>(message.snapshot);
   StructHasAFieldThatWouldNotArriveSeePlainFields<3>(message.snapshot.metadata);
-  StructHasAFieldThatWouldNotArriveSeePlainFields<kOfState>(message.snapshot.metadata.conf_state);
+  RequireKnownLists(message.snapshot.metadata.conf_state);
 }
 
 }  // namespace hawser::raft_network_internal

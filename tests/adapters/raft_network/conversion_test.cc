@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "adapters/raft_network/internal/conf_state.h"
 #include "adapters/raft_network/internal/type_numbers.h"
 #include "codec/raftpb_wire.h"
 #include "raftpb/hawser_raftpb.pb.h"
@@ -200,6 +201,16 @@ struct HidingFields : private ProtobufFields<ports::Message> {
 
 TEST(ProtobufFieldsTest, StructThatHidesItsBaseMissesFurtherFields) {
   EXPECT_TRUE((Conversion<ports::Message, HidingFields>::kMissesFurther));
+}
+
+TEST(ConfStateTest, ListWithAnotherNameIsNoticedIfItHasIds) {
+  ports::ConfState state;
+  state.add_voters(1);
+  state.add_learners(2);
+  state.set_auto_leave(true);
+  EXPECT_FALSE(HasOtherFields(state));
+  state.add_votersoutgoing(3);
+  EXPECT_TRUE(HasOtherFields(state));
 }
 
 TEST(ProtobufFieldsTest, TypesWithOtherNumbersAreNamedAndLargeOnesAreInvalid) {
