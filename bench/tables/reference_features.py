@@ -78,11 +78,6 @@ def defaults(read: Read) -> str:
         (cells(workload, replicated(rows)) for workload, rows in workloads)) + footer(read, result)
 
 
-def added_bytes(read: Read, name: str) -> float:
-    """Returns what a codec adds to an entry of 64 bytes."""
-    return float(find(load(read, "codec").tables[0], "64", "1", "1", name)["overhead"])
-
-
 def codec(read: Read) -> str:
     result = load(read, "codec")
     titles = ("overhead", "encode ns", "decode ns")

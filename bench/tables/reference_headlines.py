@@ -5,9 +5,8 @@ tests/tidy/references_test.py compares the sentences around them with the same r
 
 import os
 
-from reference_features import added_bytes, replicated
 from reference_rafts import LINKS, RAFTS, Gain, gain
-from stored_results import FIRST, Read, caveat, first_cell, load, rounded, systems, table, whole
+from stored_results import FIRST, Read, caveat, first_cell, load, systems, table, whole
 
 CLIENTS = ("1 client", "64 clients")
 
@@ -35,17 +34,13 @@ def rafts(read: Read) -> str:
          for title, name, start in rows))
 
 
-def _pair(ours: str, theirs: str, baseline: str, verdict: str) -> list[str]:
-    noise = "; within the noise" if "not resolved" in verdict else ""
-    return [ours, f"{theirs} ({baseline}{noise})"]
-
-
 def _first(read: Read, end: str, baseline: str, unit: str = "") -> list[str]:
     """Returns the cells for the row of tools/benchmark whose name has this end."""
     for row in load(read, FIRST).tables[0]:
         _, ours, theirs, compared_with, verdict, *_ = row.values()
         if first_cell(row).endswith(end) and compared_with == baseline:
-            return _pair(ours + unit, theirs + unit, baseline, verdict)
+            noise = "; within the noise" if "not resolved" in verdict else ""
+            return [ours + unit, f"{theirs}{unit} ({baseline}{noise})"]
     raise ValueError(f"{FIRST} has no row {end}; run bench/rerun.py {FIRST}")
 
 
@@ -58,14 +53,6 @@ def _raft_thread(read: Read) -> list[list[str]]:
     return [[words, *_first(read, end, "Hawser on gRPC", " µs")] for end, words in rows.items()]
 
 
-def _burst(read: Read) -> list[str]:
-    """Returns the cells for the CPU time of entries of 4 KiB, with 256 in flight."""
-    rows = replicated(load(read, "commits").tables[4])
-    ours, tcp = (rounded(rows[name]["CPU s/M"]) for name in ("hawser", "tcp"))
-    # All members share one core, so the latency has the same noise as the CPU time.
-    return _pair(f"{ours} µs", f"{tcp} µs", "plain TCP", rows["hawser"]["p50 rel"])
-
-
 def _fallback(read: Read) -> list[str]:
     """Returns the cells for the median pauses and the losses of all Rafts."""
     rows = [load(read, f"fallback_{raft}").tables[0][0] for raft in RAFTS]
@@ -76,18 +63,12 @@ def _fallback(read: Read) -> list[str]:
 
 
 def transport(read: Read) -> str:
-    """Returns the figures of RDMA, the fallback, the codec and CPU time."""
-    ours, etcd = (added_bytes(read, codec) for codec in ("hawser", "msgapp_v2"))
+    """Returns the figures of RDMA, the fallback and the codec."""
     return table(("", "Hawser", "baseline"), (
-        ["commit on RDMA at best: a core each for two polling nodes",
-         *_first(read, "emulated RDMA, polled", "Hawser on gRPC", " µs")],
         *_raft_thread(read),
         ["fallback: each Raft's median pause", *_fallback(read)],
-        ["codec: bytes of overhead, without framing", f"{ours:g}", f"{etcd:g} (etcd's formats)"],
         ["codec: entries/s at 100 Mbit/s", *_first(read, "on 100 Mbit/s", "etcd's formats")],
-        ["cost: CPU time of three members over gRPC, for one entry",
-         *_first(read, "per entry, 1 in flight", "plain TCP", " µs")],
-        ["cost: CPU time for each 4 KiB entry of a burst", *_burst(read)]))
+        ["the same beside a short format", *_first(read, "on 100 Mbit/s", "TCP with varints")]))
 
 
 def sources(read: Read) -> list[str]:
