@@ -170,7 +170,8 @@ enum { HAWSER_LANE_NORMAL = 0, HAWSER_LANE_URGENT = 1, HAWSER_LANE_BULK = 2 };
  * - HAWSER_UNREACHABLE with lost messages: HAWSER_LOSS_LINK_LOST, ...
  * - HAWSER_UNREACHABLE for hawser_send_snapshot: HAWSER_CALL_CANCELLED, ...
  * - HAWSER_RESPONSE with HAWSER_CALL_NOT_SENT, if a message would have been refused as well:
- *   HAWSER_UNKNOWN_PEER, HAWSER_QUEUE_BYTES, ... */
+ *   HAWSER_UNKNOWN_PEER, HAWSER_QUEUE_BYTES, ...
+ * Test the number in `result`. The texts are for people, and can change. */
 typedef struct hawser_record {
   uint32_t bytes;  /* The size of the whole record, a multiple of 8. */
   uint16_t kind;   /* HAWSER_MESSAGE, ... */
@@ -297,6 +298,8 @@ typedef struct hawser_node hawser_node;
  * other nodes; without it, they are refused. The node creates the directory if it is missing, and
  * never deletes a complete snapshot. `endpoints` are the names under which this node can
  * be called. Returns NULL if an option is invalid, or if the address cannot be used.
+ *
+ * Lines that begin with # are comments. If a name has several lines, the last one counts.
  *
  * Several nodes can share a snapshot_directory. This function removes only the incomplete files of
  * processes that have died. */
@@ -452,6 +455,11 @@ int hawser_send_snapshot(hawser_node* node, const void* record, int fd);
  * can be made at a time. A peer that sets content_endpoints, even to an empty list, gets it as a
  * HAWSER_CONTENT_CALL for any of its endpoints, once the file is complete. If the peer's
  * `endpoints` contain "hawser.data", it gets such calls for every name of up to 255 bytes.
+ *
+ * A drain of the stream ends the call, and refuses the request that would notify the peer. The peer
+ * can therefore wait up to a minute for the rest of the content. The caller repeats that request
+ * during the minute, so that the wait ends as soon as the stream is resumed. The status counts each
+ * repetition as a refused send.
  *
  * Content moves in steps of 120 KiB. The peer gives up if it hears nothing of the call for
  * `stall_ms`, but at least 0.5 s and at most a minute. Up to 64 snapshots and calls with content

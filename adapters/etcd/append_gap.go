@@ -14,6 +14,9 @@ import (
 // After ReportUnreachable, Raft would repeat all appends that are still in the queue, and these copies
 // would fill it again. So Raft gets no report. It goes back when the member rejects an append behind the
 // gap, and the earlier ones have left the queue by then. Such an append needs no entries.
+//
+// After a full queue, some entries still travel twice, and replication to that member pauses for two
+// round trips, or until the next heartbeat.
 type appendGap struct {
 	mu          sync.Mutex
 	term, index uint64 // term is 0 if there is no gap.

@@ -3,6 +3,7 @@ package rafthttp
 // Members with Hawser 0.2.1 or earlier have neither etcd's transport nor the upgrade, but always a port
 // of their own. One direction is enough for a link, so this member connects to that port, and opens none
 // for them. Until they are replaced, they log the response below, and the requests of etcd's transport.
+// The new members log warnings about them too, and etcd_network_active_peers does not count them.
 //
 // Without a port, this member cannot notify such a member of a removal that it has missed.
 

@@ -9,7 +9,8 @@ import (
 )
 
 // certificateFiles has the path of etcd's peer certificate, which etcd reads for each connection, and the
-// CAs that etcd has read at its start.
+// CAs that etcd has read at its start. Hawser's metrics and warnings show when that certificate or a CA of
+// its chain expires, unless etcd verifies no certificates.
 type certificateFiles struct {
 	certificate string
 	trusted     []*x509.Certificate

@@ -2,6 +2,7 @@ package rafthttp
 
 // An append or a proposal that fits into no message is the content of a call. It is never cut,
 // because a follower sends only the last of several rejections, which the leader would ignore.
+// Such messages travel one at a time, and the receiver briefly holds each one twice in memory.
 //
 // The request is the size of the content. The content consists of fields that follow their size: the
 // encoded message without the data of its entries, and then the data of each entry. All sizes have 8

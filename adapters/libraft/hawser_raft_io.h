@@ -32,15 +32,23 @@
  * memory_bytes_max. An entry above message_bytes_max of either server travels like a snapshot, and
  * later entries wait for it.
  *
+ * With libraft 0.22, the adapter adds heartbeats, so that an occasional write need not wait for
+ * libraft's next tick. That wait of up to 100 ms remains for the first write of a term, and if a
+ * round trip takes longer than a tick.
+ *
  * Disks. A leader of libraft 0.22 refuses entries with RAFT_NOSPACE while a majority has reserved
  * less than raft_set_capacity_threshold. Each follower applies its own threshold, from the time at
  * which it has first reached it. This needs segments of at least half the threshold, and at most
- * 21 MiB.
+ * 21 MiB. A follower with Hawser 0.2.2 or earlier does not report a full disk to its leader.
  *
  * If a write of its log, its term, its vote or its leader's snapshot fails, a server logs the
  * reason and closes its streams. Its open requests end with RAFT_LEADERSHIPLOST, and can still be
  * committed by the next leader. The comment of hawser_raft_io_failure lists the cases, and those in
  * which the server waits for its disk instead.
+ *
+ * raft_uv closes a segment by renaming it from open-N to the range of its indexes, which needs a
+ * free descriptor. If that fails, raft_uv reports nothing and continues. At the next start, it
+ * would load that segment at the end of the log, and the server would apply wrong commands.
  *
  * If raft_uv has failed to close a segment and would load it at wrong indexes, raft_init changes no
  * file and returns RAFT_CORRUPT. Keep its directory, remove the server from the configuration, and
@@ -80,7 +88,9 @@
  *
  * Closing. raft_close runs all outstanding send callbacks with RAFT_CANCELED, closes the streams,
  * waits for outstanding writes, and then runs its own callback. With fast_election, the other
- * voters then elect at once, unless the leadership was transferred before. */
+ * voters then elect at once, unless the leadership was transferred before. With libraft 0.22, wait
+ * for open writes before raft_transfer. That version sends TimeoutNow only once, and a follower
+ * ignores this message unless it has the whole log. */
 
 #include <stdint.h> /* NOLINT(modernize-deprecated-headers): for C */
 
@@ -94,8 +104,11 @@ struct uv_loop_s;
 
 /* The options of one raft_io. Strings are copied; NULL means "". */
 struct hawser_raft_io_options {
-  const char* cluster_id;     /* 1 to 64 characters of [A-Za-z0-9._-]. */
-  const char* listen_address; /* "host:port". If empty, the server's address in libraft. */
+  const char* cluster_id; /* 1 to 64 characters of [A-Za-z0-9._-]. */
+  /* "host:port". If empty, the server's address in libraft. Set it behind a proxy, or if the name
+   * of the server may not resolve yet, for example to "0.0.0.0:7001". The peers still get the
+   * address that you have passed to raft_init. */
+  const char* listen_address;
   /* PEM files. Set all three or none. Without them, all addresses must be loopback addresses,
    * unless allow_insecure_network is set. */
   const char* tls_certificate_file;
@@ -126,6 +139,9 @@ int hawser_raft_io_init(struct raft_io* io, struct uv_loop_s* loop, const char* 
  * Like raft_uv, `io` initializes, starts and closes `transport`, uses its field `data`, and frees
  * its streams with raft_free. The streams must be TCP or Unix sockets that work in both directions.
  * `transport` must live until the callback of raft_close, which waits for its open connects.
+ *
+ * RDMA is off until you set rdma_listen_address, and only admitted servers can use that port. Use
+ * fast_election=on, because `transport` does not report the refused connections that direct needs.
  *
  * An address can be any text of up to 228 bytes without commas or control characters. The status
  * shows it as app://ID@ADDRESS. A server dials the address that the other one has passed to
@@ -169,7 +185,11 @@ int hawser_raft_io_set_option(struct raft_io* io, const char* name, const char* 
 /* Sets the options fast_election ("off", "on" or "direct") and peer_suspect_ms (0: the default),
  * with which a leader that has gone is replaced early; see docs/elections.md. Call it before
  * raft_init. Unless the value is "off", raft_start fails without raft_set_pre_vote. Returns 0, or
- * RAFT_INVALID with a description in io->errmsg. */
+ * RAFT_INVALID with a description in io->errmsg.
+ *
+ * libraft copies entries on the loop, which sends nothing meanwhile. Raise peer_suspect_ms for
+ * entries of tens of MiB, and set the election timeout above the time that such an entry needs on
+ * the link. */
 int hawser_raft_io_set_fast_election(struct raft_io* io, const char* fast_election,
                                      uint32_t peer_suspect_ms);
 

@@ -11,6 +11,15 @@ namespace hawser {
 // Returns a context whose listener, factory of clients and timers are `transport`: a
 // NuRaftTransport, or a result of ForGroup. The raft_server takes ownership of the context. Works
 // with NuRaft 3.0.0 too, whose constructor accepts only variables of exactly its own types.
+//
+// Two of `params` matter for a log that syncs:
+// - Turn parallel_log_appending_ on. The leader then replicates an entry while it syncs it, so a
+//   commit waits for one sync instead of two. The log store must sync in the background, implement
+//   last_durable_index, and report each sync with notify_log_append_completion, but not on the
+//   thread that syncs. With many clients, also pass the waiting writes to one call of
+//   append_entries.
+// - Leave stream mode off (max_log_gap_in_stream_ = 0, the default). A follower syncs each append
+//   of a stream separately, so many clients can get only a small fraction of the rate.
 template <typename Connector>
 ::nuraft::context* NewNuRaftContext(const ::nuraft::ptr<::nuraft::state_mgr>& state_manager,
                                     const ::nuraft::ptr<::nuraft::state_machine>& state_machine,

@@ -2,7 +2,13 @@
 #define HAWSER_ADAPTERS_NURAFT_MIGRATION_H_
 
 // Lets the servers of a running NuRaft cluster change to Hawser one after the other, and back.
-// docs/nuraft.md describes the steps.
+// Two servers use Hawser as soon as both have it, and the stock transport until then.
+//
+// Hawser listens at the port of the server's endpoint plus 1000. Set listen_address to an address
+// with that port in both steps below, or a server cannot restart while it joins.
+//
+// Step 1: Restart one server after the other with the context below, and wait each time until it
+// has caught up. If it leads, first call yield_leadership with a voter as its successor.
 //
 //   options.listen_address = "127.0.0.1:8001";  // NuRaft's port is 7001.
 //   auto asio = std::make_shared<nuraft::asio_service>(asio_options, logger);
@@ -23,6 +29,21 @@
 //
 // Create returns an error rather than let Hawser run without the protection of asio_options: if
 // they use SSL and Hawser has no TLS, or if they use verify_sn_ and tls_identities is empty.
+//
+// Step 2: Restart each server once more with the code below, which closes NuRaft's port. The
+// endpoints and Hawser's port stay the same.
+//
+//   options.fast_election = hawser::FastElection::kOn;
+//   auto transport = hawser::NuRaftMigration::Finish(options, state_manager, asio_options);
+//   if (!transport.ok()) ...
+//   auto* context =
+//       hawser::NewNuRaftContext(state_manager, state_machine, *transport, logger, params);
+//
+// Only the second step allows fast elections and leases, because Hawser does not see the votes on
+// the stock transport. A write that is forwarded over the stock transport still waits for its
+// timeout. The tools show a follower without Hawser as `unknown` unless the leader has Hawser.
+//
+// To go back, stop reading from the lease, and take the steps in reverse order.
 
 #include <atomic>
 #include <cstdint>

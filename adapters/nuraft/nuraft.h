@@ -15,6 +15,10 @@
 //   ...
 //   server->shutdown();
 //   (*transport)->shutdown();
+//
+// In a program that uses raft_launcher, as NuRaft's calculator example does, this code replaces the
+// launcher's init and shutdown. NuRaft builds its examples as C++11, so configure them with
+// -DCMAKE_CXX_STANDARD=17.
 
 #include <atomic>
 #include <cstdint>
@@ -103,6 +107,9 @@ namespace hawser {
 //   may have to call add_srv twice.
 // - memory_bytes_max does not count requests of up to 1 KiB, so only calls_max limits them. This
 //   adapter sets calls_max to 65536 by default.
+// - A server with Hawser 0.2.1 or earlier allows fewer open requests, so groups whose disks hang
+//   can leave none for the others. If such a server is replaced as the leader, the writes that were
+//   forwarded to it end with FAILED.
 //
 // Threads: every method can be called on any thread. NuRaft handles appends, votes and responses on
 // the thread that polls the Transport, which saves two context switches for each. If that takes
@@ -166,6 +173,8 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   // switches for each write. Assign it to custom_global_mgr_ of a context that uses this transport,
   // before the raft_server is created. The state machine then runs on the polling thread while a
   // batch of commits takes less than 50 us, and otherwise on another one, but never on two at once.
+  // Commits still run in order. If a state machine that is usually quick blocks, for example to
+  // create a snapshot, replication pauses for up to 20 ms until another thread takes over.
   // Nothing is committed after stop. Do not use it for servers of ForGroup, which would wait for
   // each other.
   //

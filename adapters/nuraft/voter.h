@@ -33,6 +33,10 @@ namespace hawser {
 // the server from voting within it, also without Options::fast_election. Each raft_server has one
 // instance, which keeps it alive.
 //
+// NuRaft's default election timeout of 250 to 500 ms is shorter than peer_suspect_ms, so NuRaft
+// notices a silent leader before Hawser does. With fast elections, you can raise that timeout, so
+// that a brief outage does not replace the leader.
+//
 // Learners and new joiners take no part. Only the voters with the highest priority campaign, not
 // counting the lost leader; if they are down or their logs are behind, NuRaft's timers decide. With
 // custom quorum sizes, a majority of the voters must have lost the leader, and the candidate needs

@@ -13,6 +13,12 @@ manual's commands pick it up with the next code change. The simulation, the rand
 fuzzers derive seeds from the code that they test: each change tries new ones, and a failure is
 reproducible. CI's short soak uses fixed seeds.
 
+Go is checked by gofmt, go vet and staticcheck, and its tests run with the race detector. Rust is
+checked by rustfmt and clippy. The linters of both need an installed Hawser, so they run with the
+build of their part, and not in `lint`. Python is checked by flake8, and outside of tests/ by mypy.
+`lint` finds the skipped tests that skips.py does not list, if they depend only on the build. The
+part `bench` checks that the benchmarks work, not how fast they are.
+
 The tags of a test choose where it runs:
 - no tag: with AddressSanitizer, or in the optimized build if the run lacks the part `asan`
 - `release`: only in `tools/test release`

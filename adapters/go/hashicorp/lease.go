@@ -20,9 +20,9 @@ var errLaterTerm = errors.New("the server has begun a later term")
 // and returns its error, such as raft.ErrNotLeader. Barrier is also used for the first read of a
 // term, after a failed LeadershipTransfer until the next term, and with NewBeside or Attach.
 //
-// Only the servers that use NewRaft or NewRaftWith count for the majority, each for at most its own
-// LeaderLeaseTimeout. A server that lowers that timeout or leaves Hawser must stay down for the
-// earlier timeout, because it forgets its promise in a restart.
+// Only the servers that have a link and use NewRaft or NewRaftWith count for the majority, each for at
+// most its own LeaderLeaseTimeout. A server that lowers that timeout or leaves Hawser must stay down for
+// the earlier timeout, because it forgets its promise in a restart.
 //
 // The clocks must keep running. That of a paused virtual machine or a suspended system stops, so a
 // replaced leader can allow a stale read when it resumes. Where that can happen, use Raft's Barrier.

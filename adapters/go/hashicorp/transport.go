@@ -39,6 +39,9 @@ import (
 // that. The appends that wait for a follower's Raft take at most half of its memory_bytes_max and one
 // more entry, but an earlier leader sends up to 32 MiB.
 //
+// With a member that runs Hawser 0.2.0, each part of a large append commits only up to its own end, so
+// a follower's lag can appear too small.
+//
 // A snapshot continues after a lost link, and can have fewer bytes than its Size.
 //
 // The status judges the cluster by Raft's configuration, and names each server by its ServerID. With
@@ -118,6 +121,9 @@ var errClosed = &hawser.CallError{Status: hawser.Unavailable, Text: "the transpo
 // node is at the address, logs "peer N: node M is at its address", and accepts a node of the cluster
 // that responds with the expected ServerID. The status shows a server that a leader has never
 // reached, or whose address is outdated, with hawser.IDOf of its address.
+//
+// The transport uses Hawser's TLS, which avoids the copies that the TLS of a raft.StreamLayer needs.
+// Node().SetCertificates renews certificates from memory.
 //
 // Give each server's certificate a distinct node id, which need not match its ServerID. Without
 // certificates, each server needs a distinct address, even behind a sidecar.

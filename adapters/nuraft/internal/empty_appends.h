@@ -15,6 +15,8 @@ namespace hawser {
 // append after each acknowledgement. It also announces each commit at once, so that the next write
 // waits for that round trip. This class drops the repetitions, and leaves the announcement to the
 // manager, which sends it after quick commits, with the writes that they have caused.
+// Dropping is safe, because each write requests its own append after its sync, the heartbeat timer
+// is independent of other appends, and only an append that was sent renews a lease.
 // Neither change applies while the follower lacks entries, a server leaves, the leader yields or is
 // a quorum by itself, or after a response that reports a state machine for
 // track_peers_sm_commit_idx_.

@@ -106,7 +106,8 @@ class NuRaftTermGuard {
   }
 
   // Frees the peer for its next request. NuRaft still sees the term of a response, and replaces
-  // its client after an error, but finds nothing else to act on.
+  // its client after an error, but finds nothing else to act on. After a request to join or leave,
+  // NuRaft logs the ping as unexpected.
   static void EndRequest(const ::nuraft::rpc_handler& when_done, Response response, Error error) {
     if (response != nullptr) {
       // Each election ends the term of its own pre-votes. The slower voters must count as alive,

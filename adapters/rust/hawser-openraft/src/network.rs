@@ -63,6 +63,12 @@ const DEFAULTS: [(&str, &str); 3] = [
 /// `max_payload_entries` and your `limited_get_log_entries` limit, and the follower keeps the last heartbeat of
 /// each group.
 ///
+/// # Binary data
+///
+/// serde writes a `Vec<u8>` as an array of numbers, which makes random data half as large again, and is much slower
+/// to encode and decode than `bytes::Bytes`. Each type reads the other's MessagePack, so you can change one server
+/// after the other. The data of a snapshot is not encoded.
+///
 /// # Limits
 ///
 /// - An entry must be smaller than 4 GiB, because MessagePack has lengths of 32 bits. Snapshots can have any
@@ -135,6 +141,10 @@ impl<D> Network<D> {
     /// The check decodes the value, and compares the encodings and the `Debug` output of both. The order in
     /// maps and sets does not count. It is exact only for types without skipped, flattened or renamed fields:
     /// a field with `#[serde(skip)]` can fail it, and a change inside the others can go unnoticed.
+    ///
+    /// The leader cannot check against another version of your types. A follower ignores a field that it does not
+    /// know, unless the type has `deny_unknown_fields`. If a follower cannot decode an entry, the append fails with
+    /// the reason, and the leader tries again.
     ///
     /// By default, builds with debug assertions make the check, but only log a failure, and compare no output
     /// above 16 KiB.

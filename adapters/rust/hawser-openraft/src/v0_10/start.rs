@@ -36,7 +36,9 @@ impl<D: AnySnapshot> Network<D> {
     ///   both if `config` leaves them open.
     /// - If `config` has `enable_elect: false`, the Raft only votes. The network does not see changes through
     ///   `runtime_config`. Joint configurations, and types of membership of your own, are left to openraft's timers.
-    /// - Those timers wait for the lease and an election timeout, which is 450 to 600 ms by default.
+    /// - Those timers wait for the lease and an election timeout, which is 450 to 600 ms by default. They
+    ///   thus notice a silent leader before `peer_suspect_ms` has passed. With election timeouts of 400 to 500 ms,
+    ///   the option also helps when the leader falls silent.
     /// - A new leader finds the end of each follower's log by a binary search, so its first commit takes more
     ///   round trips with a longer log.
     ///
