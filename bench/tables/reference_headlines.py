@@ -68,7 +68,7 @@ def transport(read: Read) -> str:
         *_raft_thread(read),
         ["fallback: each Raft's median pause", *_fallback(read)],
         ["codec: entries/s at 100 Mbit/s", *_first(read, "on 100 Mbit/s", "etcd's formats")],
-        ["the same beside a short format", *_first(read, "on 100 Mbit/s", "TCP with varints")]))
+        ["codec: entries/s at 100 Mbit/s", *_first(read, "on 100 Mbit/s", "TCP with varints")]))
 
 
 def sources(read: Read) -> list[str]:
