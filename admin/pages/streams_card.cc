@@ -1,8 +1,11 @@
 #include "admin/pages/streams_card.h"
 
+#include <vector>
+
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "absl/strings/str_split.h"
 #include "admin/diagnosis/health.h"
 #include "admin/diagnosis/wording.h"
 #include "admin/pages/charts.h"
@@ -97,13 +100,22 @@ std::string FallbackCellWith(absl::string_view label, const Stream& stream,
                    "</span>", NoteHtml(absl::StrCat(AgeText(last.age_ms()), " ago", cause))));
 }
 
-// Returns a row with the causes that are too long for a cell, or "" if there are none. The banner
-// has the cause of a stream that has fallen back.
+// Returns true if the page's banner says why `stream` does not use RDMA.
+bool IsCauseInBanner(const Stream& stream) { return stream.fallen_back() && !stream.not_member(); }
+
+// Returns true if `text` has the cause of the last fallback, whichever node has reported it.
+bool StatesLastFallback(absl::string_view text, const Stream& stream) {
+  const std::vector<absl::string_view> parts =
+      absl::StrSplit(stream.last_fallback().cause(), absl::MaxSplits(" reports: ", 1));
+  return absl::StrContains(text, parts.back());
+}
+
+// Returns a row with the causes that are too long for a cell, or "" if there are none.
 std::string CausesRow(const Stream& stream) {
   const std::string note = LinkReasonNote(stream);
   const std::string& cause = stream.last_fallback().cause();
-  std::string html = stream.fallen_back() || note == stream.link_reason() ? "" : NoteHtml(note);
-  if (!absl::StrContains(note, cause)) html += NoteHtml(absl::StrCat("Last fallback: ", cause));
+  std::string html = IsCauseInBanner(stream) || note == stream.link_reason() ? "" : NoteHtml(note);
+  if (!StatesLastFallback(note, stream)) html += NoteHtml(absl::StrCat("Last fallback: ", cause));
   return html.empty() ? "" : absl::StrCat("<tr class=causes><td colspan=9>", html, "</td></tr>\n");
 }
 
@@ -137,12 +149,15 @@ std::string LinkBadgeCell(absl::string_view label, const Stream& stream) {
 }
 
 std::string LinkReasonCell(absl::string_view label, const Stream& stream) {
-  return HtmlCell(label,
-                  absl::StrCat("<span class=why>", TextHtml(LinkReasonNote(stream)), "</span>"));
+  const std::string why = IsCauseInBanner(stream) ? "rdma failed" : LinkReasonNote(stream);
+  return HtmlCell(label, absl::StrCat("<span class=why>", TextHtml(why), "</span>"));
 }
 
 std::string FallbackCell(absl::string_view label, const Stream& stream) {
-  return FallbackCellWith(label, stream, absl::StrCat(": ", stream.last_fallback().cause()));
+  const std::string& cause = stream.last_fallback().cause();
+  const bool is_stated = StatesLastFallback(LinkReasonNote(stream), stream) ||
+                         StatesLastFallback(stream.rdma_text(), stream);
+  return FallbackCellWith(label, stream, is_stated ? "" : absl::StrCat(": ", cause));
 }
 
 std::string StreamsCard(const StreamList& list, const History& history, int64_t now_ms) {

@@ -10,6 +10,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "admin/diagnosis/cluster.h"
+#include "transport/link_reason.h"
 
 namespace hawser::admin {
 namespace {
@@ -237,12 +238,32 @@ TEST_F(StatusPageTest, CauseOfAFallbackIsStatedOnceDuringAndAfterIt) {
   status.peers[0].last_fallback = {1, hawser::LinkKind::kGrpc, 0, 25000, 0, "a bent cable"};
   recorder_.Add(status, list_, kNowMs - 1000);
   Stream* const stream = list_.mutable_streams(0);
+  stream->set_link(LINK_GRPC);
   stream->mutable_last_fallback()->set_cause("a bent cable");
-  for (const bool fallen_back : {true, false}) {
-    stream->set_fallen_back(fallen_back);
-    EXPECT_EQ(Count(Get("/").body, ">fallback<"), 1);
-    EXPECT_EQ(Count(Get("/").body, "a bent cable"), 1);
+  const auto expect_once = [&] {
+    for (const char* path : {"/", "/peer/2"}) {
+      EXPECT_EQ(Count(Get(path).body, ">fallback<"), 1) << path;
+      EXPECT_EQ(Count(Get(path).body, "a bent cable"), 1) << path << stream->ShortDebugString();
+    }
+  };
+  for (const char* rdma_text : {"", "a bent cable", "node 2 reports: a bent cable", "no route"}) {
+    stream->set_rdma_text(rdma_text);
+    for (const char* link_reason : {"pinned", LinkReasonText(LinkReason::kRdmaFailed)}) {
+      stream->set_link_reason(link_reason);
+      for (const bool fallen_back : {true, false}) {
+        stream->set_fallen_back(fallen_back);
+        expect_once();
+      }
+    }
   }
+  // The banner says nothing about a node that is not a member.
+  stream->set_rdma_text("a bent cable");
+  stream->set_fallen_back(true);
+  stream->set_not_member(true);
+  expect_once();
+  stream->mutable_last_fallback()->set_cause("node 2 reports: a loose plug");
+  stream->set_rdma_text("node 2 reports: link_error: a loose plug");
+  for (const char* path : {"/", "/peer/2"}) EXPECT_EQ(Count(Get(path).body, "a loose plug"), 1);
 }
 
 TEST_F(StatusPageTest, LostGrpcLinkIsAProblemAndAMetric) {
