@@ -84,6 +84,8 @@ class ClusterSurvey {
     const bool all = std::all_of(responses_.begin(), responses_.end(),
                                  [](const auto& entry) { return entry.second.error.empty(); });
     if (all) return;
+    // Only a status from after the start of this command shows whether that node has just stopped.
+    if (flags_.strict) absl::SleepFor(started_ + kStatusAgeMax - absl::Now());
     NodeResponse& first = responses_[first_];
     const NodeResponse newer = Ask(first.address, flags_.tls_server_name);
     if (newer.error.empty()) first = newer;
@@ -156,6 +158,7 @@ class ClusterSurvey {
   }
 
   const ToolFlags flags_;
+  const absl::Time started_ = absl::Now();
   const std::vector<std::string> given_;  // The addresses in --address.
   uint64_t first_ = 0;
   Responses responses_;
@@ -191,8 +194,6 @@ int RunHealth(const ToolFlags& flags, Arguments arguments) {
 
 int RunCluster(const ToolFlags& flags, Arguments arguments) {
   if (!arguments.empty()) return Complain(kExitUsage, "cluster takes no arguments");
-  // The servers could otherwise still describe a member that was restarted before this command.
-  if (flags.strict) absl::SleepFor(kStatusAgeMax);
   ClusterSurvey survey(flags);
   if (!survey.Run()) return kExitUnreachable;
   if (survey.cluster_ids().size() > 1) {

@@ -117,38 +117,40 @@ void ShareMembers(uint64_t source, Responses* responses) {
   }
 }
 
-// Returns the reports that the node of `list` has, with the news of the responses.
-admin::NodeReports ReportsOf(const admin::StreamList& list, const Responses& responses) {
+// Returns a report of each node. Those that the nodes have exchanged are some seconds old, so they
+// count only for nodes that have not responded. The copies of the node `first` take precedence.
+admin::NodeReports ReportsOf(uint64_t first, const Responses& responses) {
   admin::NodeReports reports;
-  for (const admin::Member& member : list.cluster().members()) {
-    if (member.has_report()) reports[member.node()] = member.report();
-  }
+  const auto add_copies = [&reports](const NodeResponse& response) {
+    for (const admin::Member& member : response.list.cluster().members()) {
+      if (member.has_report()) reports.try_emplace(member.node(), member.report());
+    }
+  };
+  add_copies(responses.at(first));
+  for (const auto& [node, response] : responses) add_copies(response);
   for (const auto& [node, response] : responses) {
     if (!response.error.empty()) continue;
-    const admin::NodeReport own = admin::ReportOf(response.list);
-    // Nodes of earlier versions send no reports to their peers.
-    admin::NodeReport& report = reports.emplace(node, own).first->second;
-    // A report is some seconds old, so it can be from before an election.
-    report.set_leads(own.leads());
-    report.set_alarm(own.alarm());
-    report.set_version(own.version());
-    *report.mutable_followers() = own.followers();
-    *report.mutable_application() = own.application();
+    admin::NodeReport own = admin::ReportOf(response.list);
+    own.set_admin_address(reports[node].admin_address());
+    own.set_http_address(reports[node].http_address());
+    own.set_uses_tls(reports[node].uses_tls());
+    reports[node] = std::move(own);
   }
   return reports;
 }
 
-// Returns true if a follower repeats what its leader has reported about it some seconds ago, and
-// `cluster` has the leader's own measurement.
-bool IsHearsay(const admin::Node& node, const admin::Problem& problem,
-               const admin::Cluster& cluster) {
-  if (node.leads() || problem.about != admin::Problem::About::kMember ||
-      problem.node != node.node()) {
-    return false;
+// Returns true if the responses describe different processes of one node. A server's status is a
+// moment old, so it can be from before a restart of another node.
+bool MixProcesses(const Responses& responses) {
+  std::map<uint64_t, std::set<uint64_t>> processes;
+  for (const auto& [node, response] : responses) {
+    if (response.error.empty()) processes[node].insert(response.list.node().incarnation());
+    for (const admin::Stream& stream : response.list.streams()) {
+      if (stream.state() != "up" || stream.not_member()) continue;
+      processes[stream.node()].insert(stream.incarnation());
+    }
   }
-  return absl::c_any_of(cluster.members(), [&](const admin::Member& member) {
-    return member.node() == node.node() && member.delay().response_us() > 0;
-  });
+  return absl::c_any_of(processes, [](const auto& entry) { return entry.second.size() > 1; });
 }
 
 // Adds the problems in `response` that `cluster`, which is the view of the node `first`, lacks.
@@ -164,7 +166,7 @@ void AddNews(uint64_t first, const NodeResponse& response, absl::Time now,
     // healthy cluster, so that is only a warning.
     if (problem.about == admin::Problem::About::kStream && problem.node == node.node()) {
       cluster->add_findings(absl::StrCat("Node ", admin::NameOf(node), ": ", problem.text, "."));
-    } else if (IsNews(node.node(), problem, *cluster) && !IsHearsay(node, problem, *cluster)) {
+    } else if (IsNews(node.node(), problem, *cluster)) {
       absl::string_view text = problem.text;
       const bool is_about_itself = absl::ConsumePrefix(&text, "this node ");
       add(absl::StrCat(is_about_itself ? " " : ": ", text, "."));
@@ -213,9 +215,13 @@ admin::Cluster JudgeCluster(uint64_t first, Responses responses, absl::Time now)
     if (responses.count(first) == 0) first = source;
   }
   const admin::StreamList& list = responses.at(first).list;
-  admin::Cluster cluster = admin::ClusterOf(list, ReportsOf(list, responses), now);
+  admin::Cluster cluster = admin::ClusterOf(list, ReportsOf(first, responses), now);
   if (source == 0) CheckForUnknownLeader(list, &cluster);
-  for (const auto& [node, response] : responses) AddNews(first, response, now, &cluster);
+  for (auto& [node, response] : responses) {
+    // What a node has concluded from old reports can be from before a change of members.
+    response.list.clear_cluster();
+    AddNews(first, response, now, &cluster);
+  }
   AddFallbacks(responses, &cluster);
   return cluster;
 }
@@ -231,7 +237,7 @@ bool IsComplete(const admin::Cluster& cluster, const Responses& responses) {
       if (other.votes() && other.stock() != admin::ListedMember::STOCK_UNUSED) return false;
     }
   }
-  return admin::IsCertain(cluster) && admin::AreVotersLinked(cluster);
+  return admin::IsCertain(cluster) && admin::AreVotersLinked(cluster) && !MixProcesses(responses);
 }
 
 std::string ClusterText(const admin::Cluster& cluster, const Responses& responses) {

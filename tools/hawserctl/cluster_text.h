@@ -25,8 +25,9 @@ using Responses = std::map<uint64_t, NodeResponse>;  // By node.
 // have to the findings.
 admin::Cluster JudgeCluster(uint64_t first, Responses responses, absl::Time now);
 
-// Returns true if the state and the lag of each voter are known, and no voter lacks a link to
-// another one. `cluster` is the result of JudgeCluster for `responses`.
+// Returns true if the state and the lag of each voter are known, no voter lacks a link to another
+// one, and no response is from before a restart that another one shows. `cluster` is the result of
+// JudgeCluster for `responses`.
 bool IsComplete(const admin::Cluster& cluster, const Responses& responses);
 
 // Returns the verdict, the other findings, and a line for each node.

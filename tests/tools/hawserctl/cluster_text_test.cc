@@ -104,16 +104,60 @@ TEST(ClusterTextTest, AcceptedPlainTextIsShownAndDoesNotStopARollingRestart) {
   EXPECT_TRUE(absl::StrContains(ClusterText(cluster, all), "n3: this node accepts plain text"));
 }
 
+// Lets `node` judge the cluster with `report`, as its admin server does.
+void Receive(uint64_t node, const admin::NodeReport& report, Responses* responses) {
+  admin::StreamList& list = (*responses)[node].list;
+  *list.mutable_cluster() = admin::ClusterOf(list, {{report.node(), report}}, kNow);
+}
+
 TEST(ClusterTextTest, OldReportAtAFollowerDoesNotContradictItsLeader) {
   Responses all = ThreeNodes(0);
-  SetVoters(1, {1, 2, 3}, &all);
+  for (const uint64_t node : {1, 2, 3}) SetVoters(node, {1, 2, 3}, &all);
   all[1].list.mutable_node()->set_leads(true);
-  admin::Member* const reported = all[2].list.mutable_cluster()->add_members();
-  reported->set_node(2);
-  reported->set_problem("is 89 entries behind");
-  EXPECT_TRUE(absl::StrContains(ClusterText(JudgeCluster(1, all, kNow), all), "2 is 89 entries"));
-  all[1].list.mutable_streams(0)->mutable_delay()->set_response_us(300);
-  EXPECT_TRUE(JudgeCluster(1, all, kNow).healthy());
+  admin::NodeReport old = admin::ReportOf(all[1].list);
+  old.mutable_followers(0)->mutable_behind()->set_entries(89);
+  old.mutable_followers(0)->mutable_behind()->set_age_ms(20000);
+  Receive(2, old, &all);
+  for (const uint64_t first : {1, 2, 3}) EXPECT_TRUE(JudgeCluster(first, all, kNow).healthy());
+  all[1] = {"10.0.0.1:7101", "Connection refused", {}};
+  EXPECT_TRUE(absl::StrContains(ClusterText(JudgeCluster(3, all, kNow), all), "2 is 89 entries"));
+}
+
+TEST(ClusterTextTest, ReportFromBeforeAMemberHasJoinedIsNoProblem) {
+  Responses all = ThreeNodes(0);
+  // Only the leader has a stream to each follower.
+  for (const uint64_t node : {2, 3}) all[node].list.mutable_streams()->RemoveLast();
+  for (const uint64_t node : {1, 2, 3}) SetVoters(node, {1, 2, 3}, &all);
+  all[1].list.mutable_node()->set_leads(true);
+  admin::StreamList before = all[1].list;
+  before.mutable_streams(1)->set_state("connecting");
+  admin::NodeReport old = admin::ReportOf(before);
+  old.set_admin_address("10.0.0.1:7101");
+  Receive(2, old, &all);
+  ASSERT_EQ(all[2].list.cluster().members(2).problem(), "is not connected to node n1");
+  for (const uint64_t first : {1, 2, 3}) {
+    const admin::Cluster cluster = JudgeCluster(first, all, kNow);
+    EXPECT_TRUE(cluster.healthy() && IsComplete(cluster, all)) << ClusterText(cluster, all);
+  }
+  EXPECT_EQ(JudgeCluster(2, all, kNow).members(0).report().admin_address(), "10.0.0.1:7101");
+}
+
+TEST(ClusterTextTest, StatusFromBeforeARestartFailsOnlyTheStrictCheck) {
+  Responses all = ThreeNodes(0);
+  for (const uint64_t node : {1, 2, 3}) SetVoters(node, {1, 2, 3}, &all);
+  all[1].list.mutable_node()->set_leads(true);
+  const auto is_complete = [&] {
+    const admin::Cluster cluster = JudgeCluster(1, all, kNow);
+    EXPECT_TRUE(cluster.healthy());
+    return IsComplete(cluster, all);
+  };
+  all[3].list.mutable_node()->set_incarnation(77);
+  EXPECT_FALSE(is_complete());
+  all[3] = {"10.0.0.3:7101", "Connection refused", {}};
+  all[1].list.mutable_streams(1)->set_incarnation(77);
+  EXPECT_FALSE(is_complete());
+  all[2].list.mutable_streams(1)->set_incarnation(77);
+  EXPECT_TRUE(is_complete());
 }
 
 TEST(ClusterTextTest, RemovedNodeDoesNotJudgeTheCluster) {

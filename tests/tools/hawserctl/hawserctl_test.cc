@@ -314,6 +314,16 @@ TEST_F(HawserctlFollowerTest, FollowerHasTheVerdictOfItsLeader) {
   }
 }
 
+TEST_F(HawserctlFollowerTest, StrictCheckFailsAsSoonAsAMemberHasStopped) {
+  // With the default interval, the next command can get the same status as the last one.
+  servers_[0].admin = *admin::AdminServer::Start(&leader(), {});
+  ASSERT_TRUE(Judges(1, "3 of 3 voters are healthy;"));
+  Expect(RunOn(1, "cluster --strict"), 0, "3 of 3");
+  servers_[2].admin.reset();
+  servers_[2].transport.reset();
+  Expect(RunOn(1, "cluster --strict"), 1, "2 of 3");
+}
+
 TEST_F(HawserctlFollowerTest, DoctorFindsTheServerOfAFollowerAtWhichTheNodeIsProvisional) {
   std::string all = "--address=";
   for (const Server& server : servers_) absl::StrAppend(&all, server.admin->listen_address(), ",");
