@@ -6,6 +6,7 @@ import sys
 import tempfile
 import unittest
 from typing import Tuple
+from unittest import mock
 
 TOOLS = os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", "..", "tools", "ci")
 sys.path.insert(0, TOOLS)
@@ -110,6 +111,20 @@ CASES = {
                          "transport/wire/a.h": '#include "transport/link/address.h"\n'}),
 }
 
+# {list of tidy_lists.py: (a list with one entry, files that need it, files that do not)}
+ENTRIES = {
+    "LONG_FUNCTIONS": (["codec/a.cc:F"], *CASES["function_length"]),
+    "CLOCK_READERS": (["codec/a.cc"], *CASES["clock"]),
+    "THREAD_STARTERS": (["codec/"], *CASES["threads"]),
+    "LIBRARY_HEADERS": ({("grpcpp/",): ("transport/",)}, *CASES["library_headers"]),
+    "PUBLIC_PACKAGES": (["codec/"], *CASES["private_targets"]),
+    "OPTIONS_ONLY_IN_CPP": (["speed"], *CASES["options_of_c"]),
+    "UNUSED_FUNCTIONS": (["Go"], *CASES["public_functions"]),
+    "PUBLIC_HEADERS": (["codec/a.h"], {"codec/a.h": ""}, {"codec/b.h": ""}),
+    "HEADERS_OF_APPLICATIONS": (["codec/a.h"], {"codec/a.h": ""}, {"codec/b.h": ""}),
+    "LAYERS": ([("codec/",)], {"codec/a.h": ""}, {"base/a.h": ""}),
+}
+
 
 def findings(files):
     with tempfile.TemporaryDirectory() as root:
@@ -136,20 +151,21 @@ class TidyRulesTest(unittest.TestCase):
             with self.subTest(rule=rule):
                 self.assertNotIn(rule, [found[0] for found in findings(good)])
 
-    def test_unneeded_exception_is_found(self):
-        tidy_lists.LONG_FUNCTIONS["codec/gone.cc:F"] = "a function that does not exist"
-        try:
-            self.assertIn("needless_exceptions", [found[0] for found in findings({})])
-        finally:
-            del tidy_lists.LONG_FUNCTIONS["codec/gone.cc:F"]
+    def test_each_list_has_a_case(self) -> None:
+        lists = {name for name in vars(tidy_lists) if name.isupper()}
+        # These two name headers of libraries, which no file should include.
+        self.assertEqual(lists - {"NOT_IN_PUBLIC_HEADERS", "NOT_IN_PUBLIC_HEADERS_SUFFIX"},
+                         set(ENTRIES))
+
+    def test_entry_is_reported_only_if_it_is_not_needed(self) -> None:
+        for name, (entries, needing, not_needing) in ENTRIES.items():
+            with self.subTest(list=name), mock.patch.object(tidy_lists, name, entries):
+                for files, count in ((needing, 0), (not_needing, 1), ({}, 1)):
+                    self.assertEqual(count, sum(problem.startswith(f"{name}: ")
+                                                for *_, problem in findings(files)), files)
 
     def test_build_outputs_are_ignored(self):
         self.assertNotIn("leftovers", [found[0] for found in findings({"out/a.md": MARK})])
-
-    def test_unneeded_clock_exception_is_found(self):
-        path = next(path for path in tidy_lists.CLOCK_READERS if not path.endswith("/"))
-        problems = [problem for _, _, _, problem in findings({path: "int a;\n"})]
-        self.assertIn(f"{path} needs no exception", problems)
 
 
 class FunctionsTest(unittest.TestCase):

@@ -22,17 +22,31 @@ def _members(header: str, struct: str) -> List[str]:
 
 def options_of_c(tree: Tree) -> Findings:
     """Programs in all languages can set each option."""
+    for path, name in options_only_in_cpp(tree):
+        if name not in tidy_lists.OPTIONS_ONLY_IN_CPP:
+            yield path, 1, f"{OPTIONS_OF_C} does not know the option {name}"
+
+
+def options_only_in_cpp(tree: Tree) -> Iterator[Tuple[str, str]]:
+    """Yields the header and the name of each option that other languages cannot set."""
     if OPTIONS_OF_C not in tree.files:
         return
     known = tree.text(OPTIONS_OF_C)
     for path, struct in (("transport/options.h", "Options"), ("transport/tuning.h", "Tuning")):
         for name in _members(tree.text(path), struct):
-            if name not in tidy_lists.OPTIONS_ONLY_IN_CPP and not re.search(rf"\b{name}\b", known):
-                yield path, 1, f"{OPTIONS_OF_C} does not know the option {name}"
+            if not re.search(rf"\b{name}\b", known):
+                yield path, name
 
 
 def public_functions(tree: Tree) -> Findings:
     """Each public function has a user: an adapter, a tool, an example or a benchmark."""
+    for path, name in unused_functions(tree):
+        if name not in tidy_lists.UNUSED_FUNCTIONS:
+            yield path, 1, f"{name} is used only by tests; add its first user"
+
+
+def unused_functions(tree: Tree) -> Iterator[Tuple[str, str]]:
+    """Yields the header and the name of each public function that only tests use."""
     users = "\n".join(tree.text(path) for path in tree.code("cc", "h")
                       if not path.startswith(("tests/", "transport/")))
     for path in tidy_lists.HEADERS_OF_APPLICATIONS:
@@ -43,6 +57,5 @@ def public_functions(tree: Tree) -> Findings:
         declared = re.findall(r"\b([A-Z][a-z]\w*|[a-z]+_\w+)\(",
                               tidy_cpp.strip_comments(tree.text(path)))
         for name in sorted(set(declared)):
-            used = any(re.search(rf"\b{name}\b", text) for text in (users, implementation))
-            if name not in tidy_lists.UNUSED_FUNCTIONS and not used:
-                yield path, 1, f"{name} is used only by tests; add its first user"
+            if not any(re.search(rf"\b{name}\b", text) for text in (users, implementation)):
+                yield path, name

@@ -82,7 +82,7 @@ LIBRARY_HEADERS = {
                                "tests/bench/planted_faults.cc"),
     ("uv.h", "raft.h", "raft/"): ("adapters/libraft/libraft.h", "tests/adapters/"),
     ("grpcpp/", "grpc/"): ("admin/", "bench/", "tools/", "tests/"),
-    ("nghttp2/",): ("transport/link/grpc/", "tests/"),
+    ("nghttp2/",): ("transport/link/grpc/",),
     ("zstd.h", "zdict.h"): ("codec/",),
 }
 
@@ -101,7 +101,6 @@ NOT_IN_PUBLIC_HEADERS_SUFFIX = (".pb.h",)
 # Directories whose BUILD files may make their targets visible to all packages.
 PUBLIC_PACKAGES = {
     "base/": "every package uses these targets",
-    "third_party/": "replacements for Bazel's own repositories, which Bazel itself uses",
 }
 
 # Options that only C++ programs can set.
@@ -117,7 +116,4 @@ HEADERS_OF_APPLICATIONS = (
     "transport/content_io.h", "transport/raftpb_transport.h", "transport/typed_call.h",
 )
 # Functions of these headers that were released before they had a user outside of tests.
-UNUSED_FUNCTIONS = (
-    "CallAppend", "CallWithContent", "OnCallAppend", "OnNotRaftpb", "RegisterContentEndpoint",
-    "RegisterMemory",
-)
+UNUSED_FUNCTIONS = ("OnNotRaftpb",)

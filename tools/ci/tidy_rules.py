@@ -6,7 +6,7 @@ The name of the function is the name of the rule.
 
 import ast
 import re
-from typing import Iterator, Tuple
+from typing import Iterator, List, Tuple
 
 import tidy_cpp
 import tidy_docs
@@ -35,20 +35,21 @@ def _lines_matching(text, pattern):
 
 
 def function_length(tree):
-    for path in tree.code("cc", "h"):
-        yield from _long_functions(path, tidy_cpp.functions(tree.text(path)))
-    for path in tree.code("py"):
-        nodes = ast.walk(ast.parse(tree.text(path)))
-        yield from _long_functions(path, [
-            (node.name, node.lineno, node.end_lineno) for node in nodes
-            if isinstance(node, ast.FunctionDef)])
+    for path in tree.code("cc", "h", "py"):
+        for name, first, count in _long_functions(path, tree.text(path)):
+            if f"{path}:{name}" not in tidy_lists.LONG_FUNCTIONS:
+                yield path, first, f"{name} has {count} lines; at most {FUNCTION_LINES_MAX}"
 
 
-def _long_functions(path, functions):
-    for name, first, last in functions:
-        count = last - first + 1
-        if count > FUNCTION_LINES_MAX and f"{path}:{name}" not in tidy_lists.LONG_FUNCTIONS:
-            yield path, first, f"{name} has {count} lines; at most {FUNCTION_LINES_MAX}"
+def _long_functions(path: str, text: str) -> List[Tuple[str, int, int]]:
+    """Returns the name, the first line and the number of lines of each long function."""
+    if path.endswith((".cc", ".h")):
+        functions = tidy_cpp.functions(text)
+    else:
+        functions = [(node.name, node.lineno, node.end_lineno) for node in ast.walk(ast.parse(text))
+                     if isinstance(node, ast.FunctionDef)]
+    return [(name, first, last - first + 1) for name, first, last in functions
+            if last - first >= FUNCTION_LINES_MAX]
 
 
 def columns(tree):
@@ -168,12 +169,15 @@ def markdown_title(tree):
 
 def private_targets(tree):
     for path in tree.build_files():
-        if _listed(path, tidy_lists.PUBLIC_PACKAGES):
-            continue
-        for number, line in _lines_matching(tree.text(path), r"\bdefault_visibility\b"):
-            if not re.search(r'= \["(//visibility:private|//tests[/:][^"]*)"\]', line):
+        if not _listed(path, tidy_lists.PUBLIC_PACKAGES):
+            for number in _wide_defaults(tree.text(path)):
                 yield path, number, ("the default visibility must be private or the package's "
                                      "tests; set other visibilities at the target")
+
+
+def _wide_defaults(text: str) -> List[int]:
+    return [number for number, line in _lines_matching(text, r"\bdefault_visibility\b")
+            if not re.search(r'= \["(//visibility:private|//tests[/:][^"]*)"\]', line)]
 
 
 def close_reasons(tree):
@@ -206,16 +210,41 @@ def readme_commands(tree):
 
 
 def needless_exceptions(tree):
+    for name, entry, needed in _entries(tree):
+        if not needed:
+            yield "tools/ci/tidy_lists.py", 1, f"{name}: {entry} is not needed"
+
+
+def _entries(tree: Tree) -> Iterator[Tuple[str, str, bool]]:
+    """Yields the list and the text of each entry in tidy_lists.py, and whether it has an effect."""
+    def below(prefix: str, *kinds: str) -> List[str]:
+        return [path for path in tree.code(*kinds) if path.startswith(prefix)]
+
     for entry in tidy_lists.LONG_FUNCTIONS:
         path, _, name = entry.partition(":")
-        found = tidy_cpp.functions(tree.text(path)) if path in tree.files else []
-        if not any(n == name and b - a >= FUNCTION_LINES_MAX for n, a, b in found):
-            yield "tools/ci/tidy_lists.py", 1, f"LONG_FUNCTIONS: {entry} needs no exception"
-    for listed, pattern in ((tidy_lists.CLOCK_READERS, _CLOCK),
-                            (tidy_lists.THREAD_STARTERS, _THREAD)):
-        for path in (entry for entry in listed if not entry.endswith("/")):
-            if not re.search(pattern, tree.files.get(path, "")):
-                yield "tools/ci/tidy_lists.py", 1, f"{path} needs no exception"
+        found = _long_functions(path, tree.files.get(path, ""))
+        yield "LONG_FUNCTIONS", entry, any(function[0] == name for function in found)
+    for name, pattern in (("CLOCK_READERS", _CLOCK), ("THREAD_STARTERS", _THREAD)):
+        for entry in getattr(tidy_lists, name):
+            yield name, entry, any(
+                re.search(pattern, tidy_cpp.strip_comments_and_strings(tree.text(path)))
+                for path in below(entry, "cc", "h"))
+    for headers, places in tidy_lists.LIBRARY_HEADERS.items():
+        for place in places:
+            yield "LIBRARY_HEADERS", f"{place} for {headers[0]}", any(
+                included.startswith(headers)
+                for path in below(place, "cc", "h") for _, included in tree.includes(path))
+    for entry in tidy_lists.PUBLIC_PACKAGES:
+        yield "PUBLIC_PACKAGES", entry, any(_wide_defaults(tree.text(path))
+                                            for path in below(entry, "build"))
+    for name, violations in (("OPTIONS_ONLY_IN_CPP", tidy_interface.options_only_in_cpp(tree)),
+                             ("UNUSED_FUNCTIONS", tidy_interface.unused_functions(tree))):
+        names = {found for _, found in violations}
+        yield from ((name, entry, entry in names) for entry in getattr(tidy_lists, name))
+    for name in ("PUBLIC_HEADERS", "HEADERS_OF_APPLICATIONS"):
+        yield from ((name, path, path in tree.files) for path in getattr(tidy_lists, name))
+    for layer in tidy_lists.LAYERS:
+        yield from (("LAYERS", prefix, bool(below(prefix))) for prefix in layer)
 
 
 ALL = (
