@@ -9,6 +9,7 @@ load(
     "joined_file",
     "members_of",
     "renamed_program_test",
+    "unused_files",
 )
 load("//build_defs:precompiled.bzl", "precompiled_copts", "precompiled_deps")
 
@@ -121,7 +122,7 @@ def _unique(labels):
 
 def hawser_cc_test(
         name,
-        srcs,
+        srcs = None,
         deps = [],
         copts = [],
         size = "small",
@@ -132,8 +133,8 @@ def hawser_cc_test(
 
     Args:
       name: name of the target.
-      srcs: sources.
-      deps: dependencies.
+      srcs: sources; by default NAME.cc.
+      deps: dependencies. A joined test also has those of hawser_joined_tests().
       copts: additional compiler options.
       size: the size of the test.
       joined: whether the test is compiled with those of the package (joined.bzl). By default,
@@ -142,6 +143,7 @@ def hawser_cc_test(
         with the tag "optimized" and tests for the virtual machine are.
       **kwargs: passed to the test rule.
     """
+    srcs = srcs or [name + ".cc"]
     separate = any([tag in _TAGS_OF_SEPARATE_TESTS for tag in kwargs.get("tags", [])])
     if joined == None:
         joined = not separate
@@ -167,18 +169,25 @@ def hawser_cc_test(
         testonly = True,
         srcs = srcs,
         tags = ["manual"],
-        deps = alone,
+        deps = alone + [":test_deps"],
     )
     program = if_joined(":joined_tests", name + ".alone")
     renamed_program_test(name = name, size = size, program = program, **kwargs)
 
-def hawser_joined():
-    """Creates the units of joined.bzl from all targets above this call."""
-    common = {
+def other_files(patterns, exclude = []):
+    """Like glob(), but without tests, and without the files of the targets above this call."""
+    return unused_files(patterns, exclude + ["*_test.cc"])
+
+def _unit_attributes():
+    return {
         "tags": ["manual"],
         "testonly": native.package_name().startswith("tests/"),
         "visibility": ["//visibility:private"],
     }
+
+def hawser_joined_sources():
+    """Creates :joined_sources (joined.bzl) from the libraries above this call."""
+    common = _unit_attributes()
     unit = members_of("joined_sources")
     joined_file(name = "join_sources", srcs = unit.sources, out = "joined_sources.cc", **common)
     hawser_cc_library(
@@ -188,9 +197,19 @@ def hawser_joined():
         deps = unit.deps,
         **common
     )
+
+def hawser_joined_tests(deps, **kwargs):
+    """Creates a test for each NAME_test.cc that no target above has, and :joined_tests.
+
+    Args:
+      deps: the dependencies of all joined tests of the package, also of those above this call.
+      **kwargs: passed to hawser_cc_test for each test that this call creates.
+    """
+    for file in unused_files(["*_test.cc"]):
+        hawser_cc_test(name = file[:-len(".cc")], **kwargs)
+    common = _unit_attributes()
+    cc_library(name = "test_deps", deps = deps, **common)
     unit = members_of("joined_tests")
-    if not unit.sources:
-        return
     joined_file(
         name = "join_tests",
         srcs = unit.sources,
@@ -205,7 +224,7 @@ def hawser_joined():
         name = "joined_tests",
         srcs = unit.headers + ["joined_tests.cc"],
         optimize = False,
-        deps = _unique(unit.deps + _TEST_LIBRARIES + ["//tests/support:joined_main"]),
+        deps = _unique(unit.deps + deps + _TEST_LIBRARIES + ["//tests/support:joined_main"]),
         **common
     )
 

@@ -8,8 +8,12 @@ too. Without --define=joined=no, a package in JOINED_PACKAGES therefore has two 
   :joined_tests     its tests, each file in a namespace of its own. Each test keeps its target and
                     its process, in which tests/support/joined_main.cc selects its cases.
 
-The BUILD file of such a package ends with hawser_joined(). A target with `joined = False` is always
-compiled by itself. A test needs that if it replaces functions of a library, or has its own main.
+The BUILD file of such a package names only the files that are special, for example because they
+have another visibility, size or tag. One library takes the rest with glob() or other_files(), and
+hawser_joined_sources() and hawser_joined_tests() follow it (cc.bzl).
+
+A target with `joined = False` is always compiled by itself, and lists its own dependencies. A test
+needs that if it replaces functions of a library, or has its own main.
 """
 
 # base, transport, transport/link, transport/link/security and transport/wire are missing, because
@@ -61,6 +65,18 @@ JOINED_PACKAGES = [
 
 def if_joined(joined, otherwise):
     return select({"//build_defs:not_joined": otherwise, "//conditions:default": joined})
+
+def unused_files(patterns, exclude = []):
+    """Returns the files that match the patterns, except those of the targets above this call."""
+    used = {
+        file: True
+        for rule in native.existing_rules().values()
+        for files in [rule.get("srcs"), rule.get("hdrs")]
+        if type(files) in ["list", "tuple"]  # A select() cannot be read.
+        for file in files
+    }
+    matches = native.glob(patterns, exclude = exclude, allow_empty = True)
+    return [file for file in matches if ":" + file not in used]
 
 def add_to_unit(unit, name, files, deps):
     """Records that the target `name` is a member of a unit, for members_of()."""

@@ -32,7 +32,7 @@ def _variant(program, suffix, env, left_out, size, tags):
 
 def both_links_test(
         name,
-        deps,
+        deps = [],
         not_on_card = [],
         shared = True,
         size = "small",
@@ -42,7 +42,7 @@ def both_links_test(
 
     Args:
       name: name of the test for gRPC.
-      deps: dependencies.
+      deps: dependencies, if the test is not joined.
       not_on_card: the names of the cases that connect no nodes, or are about gRPC links.
       shared: False if the program chooses the modes of its nodes itself.
       size: the size of the tests.
@@ -55,7 +55,7 @@ def both_links_test(
         _variant(name, "shared", _SHARED, [], size, tags)
         _variant(name, "card_shared", dict(_ON_CARD, **_SHARED), not_on_card, size, tags)
 
-def card_test(name, deps, size = "small", **kwargs):
+def card_test(name, deps = [], size = "small", **kwargs):
     """Creates x_test, which runs only on the card, and x_shared_test."""
     hawser_cc_test(name = name, size = size, env = _ON_CARD, deps = deps + _DEPS, **kwargs)
     _variant(name, "shared", dict(_ON_CARD, **_SHARED), [], size, kwargs.get("tags", []))

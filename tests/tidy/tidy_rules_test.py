@@ -164,6 +164,15 @@ class TidyRulesTest(unittest.TestCase):
                     self.assertEqual(count, sum(problem.startswith(f"{name}: ")
                                                 for *_, problem in findings(files)), files)
 
+    def test_skipped_case_needs_tag_however_its_test_is_declared(self) -> None:
+        others = 'hawser_joined_tests(\n    deps = [],\n)\n'
+        tagged = 'test(\n    name = "%s",\n    tags = ["counts"],\n)\n'
+        for rules, count in ((others, 1), ('test(name = "a_test")\n' + tagged % "b_test", 1),
+                             (tagged % "a_test" + others, 0)):
+            found = findings({"tests/transport/a_test.cc": SKIP,
+                              "tests/transport/BUILD.bazel": rules})
+            self.assertEqual(count, sum("the tag counts" in each[3] for each in found), rules)
+
     def test_build_outputs_are_ignored(self):
         self.assertNotIn("leftovers", [found[0] for found in findings({"out/a.md": MARK})])
 

@@ -22,10 +22,15 @@ _SKIP = re.compile(r'\bif \((.*?)\)[\s{]*GTEST_SKIP\(\)\s*<<\s*"([^"]*)"')
 def _test_of(tree: Tree, path: str) -> tuple[str, str]:
     """Returns the label of the test that has this source, and the text of its rule."""
     package, file = os.path.split(path)
-    for rule in re.split(r"(?m)^\)", tree.files.get(f"{package}/BUILD.bazel", "")):
-        if f'"{file}"' in rule and (name := re.search(r'\bname = "(\w+)",', rule)):
+    stem = file.removesuffix(".cc")
+    rules = re.findall(r"(?ms)^\w+\((?:[^\n]*|.*?^)\)$",
+                       tree.files.get(f"{package}/BUILD.bazel", ""))
+    for rule in rules:
+        name = re.search(r'\bname = "(\w+)"', rule)
+        if name and (f'"{file}"' in rule or name[1] == stem):
             return f"//{package}:{name[1]}", rule
-    return f"//{package}:{file.removesuffix('.cc')}", ""
+    others = [rule for rule in rules if rule.startswith("hawser_joined_tests(")]
+    return f"//{package}:{stem}", "".join(others) if stem.endswith("_test") else ""
 
 
 def unlisted_skips(tree: Tree) -> Iterator[tuple[str, int, str]]:
