@@ -185,10 +185,9 @@ struct Options {
   // the same value. 0 means the default of the kernel.
   uint32_t rdma_traffic_class = 0;
 
-  // Compresses the entries of appends and the bodies of snapshots on gRPC links, on a separate
-  // thread and once for all peers (docs/production.md). Even with TLS, the sizes of compressed
-  // payloads can reveal something about them, and with `stream` also about other entries
-  // (docs/security.md).
+  // Compresses the entries of appends and the bodies of snapshots on gRPC links
+  // (docs/production.md). Even with TLS, the sizes of compressed payloads can reveal something
+  // about them, and with `stream` also about other entries (docs/security.md).
   Compression compression = Compression::kOff;
 
   // How long an unused peer from Transport::SetPeerOnDemand stays active. A connected one stays for

@@ -200,7 +200,7 @@ const CompressionOn Compression = "on"
 const CompressionStream Compression = "stream"
 
 // WithCompression sets compression. Compresses the entries of appends and the bodies of snapshots
-// on gRPC links, on a separate thread and once for all peers (docs/production.md).
+// on gRPC links (docs/production.md).
 func (o Options) WithCompression(value Compression) Options {
 	return o.with("compression", string(value))
 }

@@ -5,11 +5,11 @@
 //
 // The environment variables HAWSER_FAILOVER_CYCLES, HAWSER_FAILOVER_PINS and
 // HAWSER_FAILOVER_SILENT_MS set the number of cuts, the number of pins and Options::peer_silent_ms.
-// These two commands cut the wire 50 times, and print each interruption and its losses:
+// These commands cut the wire 50 times, and print each interruption and its losses:
 //
 //   bazel build --config=opt //tests/integration:rdma_failover_test
-//   tools/rdma_vm run --timeout-s 900 -- env HAWSER_FAILOVER_CYCLES=50
-//       out/bin/tests/integration/rdma_failover_test --gtest_filter='*WireIsCut'
+//   test=(out/bin/tests/integration/rdma_failover_test --gtest_filter='*WireIsCut')
+//   tools/rdma_vm run --timeout-s 900 -- env HAWSER_FAILOVER_CYCLES=50 "${test[@]}"
 
 #include <gtest/gtest.h>
 #include <unistd.h>

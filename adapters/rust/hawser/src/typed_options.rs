@@ -271,7 +271,7 @@ impl Options {
     }
 
     /// Sets compression. Compresses the entries of appends and the bodies of snapshots on gRPC
-    /// links, on a separate thread and once for all peers (docs/production.md).
+    /// links (docs/production.md).
     #[must_use]
     pub fn compression(self, value: Compression) -> Self {
         self.set("compression", value.as_str())
