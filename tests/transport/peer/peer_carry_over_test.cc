@@ -207,6 +207,28 @@ INSTANTIATE_TEST_SUITE_P(Windows, CarryOverWindowTest,
                          ::testing::Combine(::testing::Values(512u << 10, 4u << 20),
                                             ::testing::Bool()));
 
+TEST_F(CarryOverTest, RecoveredFollowerSoonHasAWholeWindowAgain) {
+  follower_options.leased_bytes_max = 1 << 20;
+  follower_options.receive_window_bytes = 4 << 20;
+  ASSERT_NO_FATAL_FAILURE(Open());
+  KeepLeases();
+  entry_bytes = 7000;
+  window = 300;
+  RunFor(100);
+  cluster.network.Cut(FakeAddress(1), FakeAddress(2));
+  RunFor(800);
+  ASSERT_TRUE(leader->PinLink(2, LinkKind::kGrpc).ok());
+  window = 0;
+  RunFor(300);
+  const uint32_t half_units = follower_options.receive_window_bytes / kGrpcCreditUnitBytes / 2;
+  ASSERT_LT(leader->Describe(2).credit_units_left, half_units);
+  kept_.clear();
+  RunFor(300);
+  EXPECT_EQ(leader->Describe(2).link, LinkKind::kGrpc);
+  EXPECT_GT(leader->Describe(2).credit_units_left, half_units);
+  ExpectNoLoss();
+}
+
 TEST_F(CarryOverTest, StalledFollowerLosesNothingInAnyNumberOfRenewals) {
   for (Options* const options : {&leader_options, &follower_options}) {
     options->leased_bytes_max = options->receive_window_bytes = 1 << 20;
