@@ -17,6 +17,7 @@ void ExpectSequencePasses(const char* setup, const std::vector<SearchStep>& step
 
 TEST(SchedulesTest, FailureOfRdmaDuringASwitchLosesNothing) {
   ExpectSequencePasses("encrypted", {{"pin1"}, {"silent", 6}});
+  ExpectSequencePasses("busy", {{"pin1"}, {"silent", 6}});
 }
 
 TEST(SchedulesTest, RenewalDuringAFallbackLosesNothing) {
@@ -33,6 +34,14 @@ TEST(SchedulesTest, FallbackToFollowerAtItsLimitOfLeasesKeepsHeartbeatsGoing) {
 
 TEST(SchedulesTest, SecondFailureOfRdmaWhileLeasesHoldUpTheFirstLosesNothing) {
   ExpectSequencePasses("encrypted", {{"leases", 100, 8}, {"error1", 20, 5}, {"error1", 120, 10}});
+}
+
+TEST(SchedulesTest, EachEventWhileAHangingDiskHoldsUpAFallbackPasses) {
+  ExpectSequencePasses("encrypted", {{"hang", 60, 12}, {"error1", 12, 6}, {"", 16, 8}});
+}
+
+TEST(SchedulesTest, ControlFramesDoNotHoldUpHeartbeatsToFollowerAtItsLimitOfLeases) {
+  ExpectSequencePasses("tight", {{"stop2", 60, 8}, {"leases", 12}, {"error2", 4}});
 }
 
 TEST(SchedulesTest, ResetOfTcpDuringASwitchLeavesNoOpenFrame) {

@@ -7,6 +7,7 @@ namespace hawser {
 namespace {
 
 constexpr int64_t kCommandMs = 150;  // How long a pin or a drain lasts.
+constexpr int64_t kCatchUpMs = 20;   // How long messages may take after leases were released.
 
 bool IsNetworkFault(EventKind kind) { return kind <= EventKind::kDead; }
 bool IsCommand(EventKind kind) { return !IsNetworkFault(kind) && kind <= EventKind::kQuit; }
@@ -35,8 +36,7 @@ bool SearchWorld::IsPossible(const SearchEvent& event) {
     case EventKind::kLateRdma:
       return rdma_health() == FakeNetwork::Health::kWorks;
     case EventKind::kError:
-      // A node that is ahead has seen confirmations that the error would have prevented.
-      return rdma_health() != FakeNetwork::Health::kNone && !follower().is_ahead();
+      return rdma_health() != FakeNetwork::Health::kNone;
     case EventKind::kGap:
     case EventKind::kOutage:
       return now_ns() >= tcp_drops_until_ns_;
@@ -79,6 +79,10 @@ void SearchWorld::Inject(const SearchEvent& event) {
       leader().SendAppend(1, 100);
       leader().SendUrgent(MessageType::kHeartbeat);
     });
+  }
+  // Each of these takes a unit of credit, even of that which appends must leave.
+  for (int64_t ms = 4; setup_.busy && ms < 10; ++ms) {
+    shared_.After(ms * kMs, [this] { leader().SendUrgent(MessageType::kHeartbeat); });
   }
 }
 
@@ -225,8 +229,8 @@ void SearchWorld::InjectLoad(const SearchEvent& event) {
       return follower().HandleSlowly(3);
     case EventKind::kLeases:
       follower().KeepLeases();
-      shared_.After(600 * kMs, [this] { follower().ReleaseLeases(); });
-      Last(event.kind, &follower(), 600);
+      shared_.After((event.delay_ms - kCatchUpMs) * kMs, [this] { follower().ReleaseLeases(); });
+      Last(event.kind, &follower(), event.delay_ms - kCatchUpMs);
       return leader().SendBurst();
     case EventKind::kBurst:
       return leader().SendBurst();

@@ -37,7 +37,13 @@ std::vector<SearchSetup> MakeSetups() {
   SearchSetup rdma_only = {"rdma_only"};
   rdma_only.link_policy = LinkPolicy::kRdma;
 
-  return {plain, tight, far, pinned, compressed, encrypted, rdma_only};
+  // A turn finds frames on both links, and reads the later ones first.
+  SearchSetup busy = {"busy"};
+  busy.poll_us = 100;
+  busy.reads_first = LinkKind::kGrpc;
+  busy.little_credit = busy.floods_new_links = busy.busy = true;
+
+  return {plain, tight, far, pinned, compressed, encrypted, rdma_only, busy};
 }
 
 std::vector<SearchEvent> MakeEvents() {
@@ -47,6 +53,7 @@ std::vector<SearchEvent> MakeEvents() {
       {"long", EventKind::kLongOutage, 0, 4200}, {"dead", EventKind::kDead, 0, 0},
       {"slow", EventKind::kSlow, 0, 30},         {"leases", EventKind::kLeases, 0, 620},
       {"burst", EventKind::kBurst, 0, 0},        {"transfers", EventKind::kTransfers, 0, 0},
+      {"hang", EventKind::kLeases, 0, 6020},  // Longer than the timeouts of links and switches.
   };
   const SearchEvent of_each_node[] = {
       {"mute", EventKind::kMute, 0, 32},        {"error", EventKind::kError, 0, 0},

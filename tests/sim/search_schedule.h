@@ -27,8 +27,11 @@ struct SearchSetup {
   LinkKind reads_first = LinkKind::kRdma;
   bool little_credit = false;
   bool floods_new_links = false;  // The leader uses up the credit of each new link at once.
-  bool pinned = false;            // Both nodes pin their stream to RDMA.
-  bool encrypted = false;         // The frames of RDMA links are protected.
+  // The applications also serve other peers: they have just sent a message whenever a link or an
+  // epoch changes, and they send many heartbeats.
+  bool busy = false;
+  bool pinned = false;     // Both nodes pin their stream to RDMA.
+  bool encrypted = false;  // The frames of RDMA links are protected.
   Compression compression = Compression::kOff;
   LinkPolicy link_policy = LinkPolicy::kAuto;
 };
@@ -60,7 +63,7 @@ enum class EventKind : uint8_t {
   // The load and the speed of the applications.
   kPause,      // The node takes no turn for 30 ms.
   kSlow,       // The follower's handler is slow three times.
-  kLeases,     // The follower keeps the leases of a burst for 600 ms.
+  kLeases,     // The follower keeps the leases of a burst for 0.6 or 6 s.
   kBurst,      // The leader sends more than a small window holds.
   kTransfers,  // The leader sends a snapshot, and a call with content.
 };

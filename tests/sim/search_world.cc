@@ -16,6 +16,10 @@ constexpr int kTimelessTurnsMax = 20000;
 // The keepalives of idle nodes repeat themselves after so many turns.
 constexpr int kIdlePointsMax = 4;
 
+bool IsKeepalive(FrameType type) {
+  return type == FrameType::kPing || type == FrameType::kPong || type == FrameType::kAck;
+}
+
 // Returns true if `peer` has no link that has failed, and sends in the epoch that `other` receives.
 bool AgreesWith(const Peer& peer, const Peer& other) {
   const StreamEpochs& epochs = peer.epochs();
@@ -176,14 +180,13 @@ void SearchWorld::AddPoint() {
 
 // --- Frames ---
 
-void SearchWorld::NoteFrame(absl::string_view frame) {
+FrameType SearchWorld::NoteFrame(absl::string_view frame) {
   has_moved_frame_ = true;
   FrameHeader header;
   absl::string_view body;
   DecodeFrame(frame, &header, &body);
-  const bool is_keepalive = header.type == FrameType::kPing || header.type == FrameType::kPong ||
-                            header.type == FrameType::kAck;
-  if (!is_keepalive) idle_points_ = 0;
+  if (!IsKeepalive(header.type)) idle_points_ = 0;
+  return header.type;
 }
 
 FrameFate SearchWorld::OnFrame(const FrameWay& way, std::string* frame) {
@@ -197,9 +200,12 @@ void SearchWorld::OnDroppedFrame(const FrameWay& way, absl::string_view frame) {
 }
 
 void SearchWorld::OnArrival(const FrameWay& way, absl::string_view frame) {
-  NoteFrame(frame);
+  const FrameType type = NoteFrame(frame);
   arrived_ns_ = now_ns();
   wire_.OnArrived(way, frame);
+  if (!setup_.busy || IsKeepalive(type) || IsSequenced(type) || type == FrameType::kCarried) return;
+  // The handler of a third node's message sends in this turn, which leaves a frame open.
+  member(way.to == FakeAddress(1) || way.to == RdmaAddress(1) ? 1 : 2).SendAppend(1, 100);
 }
 
 // --- The state of the stream ---

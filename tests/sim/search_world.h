@@ -18,6 +18,7 @@
 #include "tests/sim/search_schedule.h"
 #include "tests/sim/wire_watch.h"
 #include "tests/support/fake_link.h"
+#include "transport/wire/frame.h"
 
 namespace hawser {
 
@@ -53,7 +54,7 @@ class SearchWorld final : private FakeFaults {
   FrameFate OnFrame(const FrameWay& way, std::string* frame) override;
   void OnDroppedFrame(const FrameWay& way, absl::string_view frame) override;
   void OnArrival(const FrameWay& way, absl::string_view frame) override;
-  void NoteFrame(absl::string_view frame);
+  FrameType NoteFrame(absl::string_view frame);
   // Runs turns until `done` is true. Fails with `failure` if that takes `ms` after the last timer.
   void RunUntil(const std::function<bool()>& done, int64_t ms, absl::string_view failure);
   // Returns the node whose turn is next and sets `*at_ns` to its time, or returns nullptr.

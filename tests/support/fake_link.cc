@@ -114,8 +114,8 @@ void FakeLink::Send(FrameBuffer frame, size_t bytes) {
   kept_frames_.push_back({*buffer->bytes(), signalled_frames_ == sent_frames() + 1});
 }
 
-uint64_t FakeLink::confirmed_frames() const {
-  const int64_t until_ns = std::min(provider_->clock_->NowNs(), broken_ns_);
+uint64_t FakeLink::ConfirmedUntil(int64_t now_ns) const {
+  const int64_t until_ns = std::min(now_ns, broken_ns_);
   size_t count = 0;
   // The confirmations travel on the opposite path.
   for (size_t i = 0; !in_->stalled && i < kept_frames_.size(); ++i) {
@@ -126,9 +126,9 @@ uint64_t FakeLink::confirmed_frames() const {
 }
 
 void FakeLink::ForgetConfirmedFrames() {
-  for (const uint64_t end = confirmed_frames(); forgotten_frames_ < end; ++forgotten_frames_) {
-    kept_frames_.pop_front();
-  }
+  // The clock of a node in a slow handler is ahead, and the connection can still fail before then.
+  const uint64_t end = ConfirmedUntil(network_->now_ns());
+  for (; forgotten_frames_ < end; ++forgotten_frames_) kept_frames_.pop_front();
 }
 
 CardRemains FakeLink::HandOver() {
@@ -195,6 +195,10 @@ void FakeLink::End() {
   while (!gathered_.empty()) ReadSegments();
 }
 
+void FakeLink::SpoilOpenFrames() {
+  for (FakeBuffer* buffer : building_) Scramble(buffer->bytes()->data(), buffer->bytes()->size());
+}
+
 Hold FakeLink::Keep(FrameBuffer frame) {
   FakeBuffer* const buffer = TakeBuilding(frame);
   building_.push_back(buffer);
@@ -230,6 +234,7 @@ void FakeLink::Flush() {
 void FakeLink::Close() {
   HAWSER_CHECK(!over_);
   End();
+  SpoilOpenFrames();
   events_ = nullptr;
   const int64_t now_ns = provider_->clock_->NowNs();
   if (up_ && !out_->stalled) {
@@ -293,6 +298,7 @@ void FakeLink::Down(absl::string_view text, bool refused) {
   may_hand_over_ = has_card_;
   events->OnLinkDown(text);
   may_hand_over_ = false;
+  SpoilOpenFrames();
 }
 
 void FakeLink::Schedule(int64_t at_ns, EventKind kind, const char* text) {

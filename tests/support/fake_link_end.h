@@ -82,7 +82,7 @@ class FakeLink final : public Link, public Card, public std::enable_shared_from_
   // by then. The other end can lose the frame nevertheless, if it is behind when that happens.
   bool confirms_promptly() const override { return true; }
   uint64_t ConfirmNextFrame() override { return signalled_frames_ = sent_frames() + 1; }
-  uint64_t confirmed_frames() const override;
+  uint64_t confirmed_frames() const override { return ConfirmedUntil(provider_->clock_->NowNs()); }
   bool HasNews() override { return false; }
   CardRemains HandOver() override;
   void GiveUp() override;
@@ -167,7 +167,10 @@ class FakeLink final : public Link, public Card, public std::enable_shared_from_
   };
 
   uint64_t sent_frames() const { return forgotten_frames_ + kept_frames_.size(); }
+  uint64_t ConfirmedUntil(int64_t now_ns) const;
   void ForgetConfirmedFrames();
+  // Overwrites the frames that are being built, whose memory a real link frees when it ends.
+  void SpoilOpenFrames();
   // Completes the first frame of gathered_, and releases its Hold.
   void ReadSegments();
   // Ends the use of the link.
