@@ -172,7 +172,9 @@ void SearchWorld::DropTcpPackets(int64_t ms) {
     promises_.ExcuseLosses();
     unclean_until_ns_ = now_ns() + (ms + 100) * kMs;
   }
-  // TCP still backs off from the last time.
+  // The fake network cannot lose a retransmission that it has scheduled, so one from the last
+  // outage can arrive during this one. The link then seems to have recovered and does not move, and
+  // later frames wait for TCP's second retransmission.
   if (now_ns() < tcp_drops_until_ns_ + 1000 * kMs) promises_.ExcuseDelay(600 * kMs);
   tcp_drops_until_ns_ = now_ns() + ms * kMs;
   network_.DropPackets(FakeAddress(1), FakeAddress(2), tcp_drops_until_ns_);
