@@ -140,9 +140,14 @@ def undecided(judged):
 def read(path):
     """Returns the medians over all rounds of a result file: {(case, metric): value}."""
     with open(path, encoding="utf-8") as file:
-        measurements = json.load(file)["measurements"]
+        results = json.load(file)
+    if results.get("error"):
+        raise MeasurementError(f"{path} is the result of a failed run: {results['error']}")
+    if left_out := results.get("left_out"):
+        print(f"{path}: measurements that were left out: {len(left_out)}; "
+              f"{left_out[-1]['left_out_because']}", file=sys.stderr)
     rounds = {}
-    for measurement in measurements:
+    for measurement in results["measurements"]:
         workload = measurement.get("workload", measurement)  # Older builds have no such field.
         load = (f"{workload['rate']} entries/s" if workload.get("rate")
                 else f"depth {workload['depth']}")

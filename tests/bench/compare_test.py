@@ -97,13 +97,13 @@ class ProgramTest(unittest.TestCase):
         self.addCleanup(directory.cleanup)
         self.directory = directory.name
 
-    def result(self, name, metrics, depth=1, older=False):
+    def result(self, name, metrics, depth=1, older=False, **others):
         """Writes a result file and returns its path. Older builds have another format."""
         path = f"{self.directory}/{name}.json"
         with open(path, "w", encoding="utf-8") as file:
             workload = {"contestant": "hawser", "entry_bytes": 64, "depth": depth}
             fields = workload if older else {"workload": workload | {"rate": 0}}
-            json.dump({"measurements": [fields | {"metrics": metrics}]}, file)
+            json.dump({"measurements": [fields | {"metrics": metrics}], **others}, file)
         return path
 
     def build(self, name, metrics):
@@ -132,6 +132,18 @@ class ProgramTest(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertRegex(done.stdout, rf"{CPU} +10 +15 +\+50\.0 %\n")
         self.assertNotRegex(done.stdout, "old|new|drops|worse|verdict")
+
+    def test_stored_result_of_a_failed_run_is_refused(self) -> None:
+        done = self.compare(self.result("a", {CPU: 10}, error=""),
+                            self.result("b", {CPU: 10}, error="the leader exited"))
+        self.assertEqual((done.returncode, done.stdout), (2, ""))
+        self.assertIn("b.json is the result of a failed run: the leader exited", done.stderr)
+
+    def test_measurements_that_were_left_out_are_named(self) -> None:
+        done = self.compare(self.result("a", {CPU: 10}),
+                            self.result("b", {CPU: 10}, left_out=[{"left_out_because": "a cut"}]))
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertIn("b.json: measurements that were left out: 1; a cut", done.stderr)
 
     def test_equal_builds_exit_with_0(self):
         done = self.compare(self.build("a", {CPU: 10}), self.build("b", {CPU: 10}))
