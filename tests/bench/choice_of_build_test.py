@@ -10,14 +10,15 @@ import unittest
 ROOT = os.path.realpath(os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", ".."))
 # Each fake program logs its name and its arguments.
 LOG = '#!/bin/bash\necho "$(basename "$0")" "$@" >> "$HOME/log"\n'
+SAY_LOCK = 'flock --nonblock "$HOME/out/benchmark.lock" true || echo "${0##*/} has the lock"\n'
 FAKES = {
     "tools/setup": LOG,
-    "bin/cmake": LOG + 'mkdir -p out/benchmark/bench && cp bin/* out/benchmark/bench\n',
+    "bin/cmake": LOG + SAY_LOCK + 'mkdir -p out/benchmark/bench && cp bin/* out/benchmark/bench\n',
     "bin/micromamba": LOG + 'mkdir -p out/conda/benchmark && cp -r bin out/conda/benchmark/bench\n'
                             'echo "CMAKE_HOME_DIRECTORY:INTERNAL=$PWD" '
                             '> out/conda/benchmark/CMakeCache.txt\n',
     "bin/bazel": LOG + 'echo "$HOME/k8-optopt/bin"\n',
-    "bin/replicate": LOG,
+    "bin/replicate": LOG + SAY_LOCK,
     "bin/card_commit": LOG,
     "bin/python3": LOG,
     "k8-optopt/bin/bench/replicate": LOG,
@@ -97,6 +98,11 @@ class ChoiceOfBuildTest(unittest.TestCase):
         self.assertEqual(calls[-1], "card_commit --counts")
         self.assertEqual(self.calls("--card", "--overview", code=1), [])
         self.assertEqual(self.calls("--card", "--full", code=1), [])
+
+    def test_other_commands_in_the_same_tree_wait_only_for_the_build(self) -> None:
+        self.calls("--check=10.0.0.1,10.0.0.2")
+        self.assertEqual(self.output.count("cmake has the lock"), 1, self.output)
+        self.assertNotIn("replicate has the lock", self.output)
 
     def test_rehearsal_builds_the_emulated_card_too(self) -> None:
         *_, build, run = self.calls("--check=rehearsal")
