@@ -72,6 +72,8 @@ class HawserFollower : public FollowerSide, private RaftHandler {
     node_.Wake();
   }
 
+  std::string TakeDeparture() override { return node_.TakeDeparture(); }
+
  private:
   void OnMessage(NodeId from, GroupId group, const MessageView& message, Lease lease) override {
     if (!raft_thread_.is_used()) return OnAppend(group, message);

@@ -73,7 +73,6 @@ class HawserLeader : public LeaderSide, private RaftHandler {
     WaitUntil(&HawserLeader::Connected);
     node_.StopLogging();
     absl::Status status = node_.WaitForLinks();
-    node_.TakeDeparture();
     if (!status.ok() || !workload_.registered_memory()) return status;
     // With a link, a failure of the registration is an error instead of a line in the log.
     auto registration = node_.transport().RegisterMemory(data_.memory());

@@ -27,8 +27,8 @@ inline LoopMode ThreadMode(const Setup& setup) {
 //
 // There is one per member process. The handler must outlive it.
 //
-// Threads: the member's thread, except for Wake(). Except in LoopMode::kThread, this thread also
-// polls the transport.
+// Threads: the member's thread, except for Wake() and TakeDeparture(). Except in LoopMode::kThread,
+// this thread also polls the transport.
 class HawserNode {
  public:
   // `link` is the only kind of link that the node uses.

@@ -50,6 +50,9 @@ Usage Difference(const Usage& before, const Usage& after) {
 
 struct Cluster::Meters {
   std::vector<Usage> members;
+  // Why a member has left its link since the last reading. Each one chooses the link of its own
+  // messages.
+  std::string departure;
   uint64_t traffic_bytes = 0;
   double busy_seconds = 0;
   int64_t now_ns = 0;
@@ -128,6 +131,7 @@ absl::StatusOr<Measurement> Cluster::RunPhase(const PhaseGoal& goal, int timeout
 
   Measurement measurement = std::move(*response->mutable_measurement());
   *measurement.mutable_workload() = workload_;
+  measurement.set_left_out_because(after->departure);
   double own_cpu_seconds = 0;
   for (size_t i = 0; i < members_.size(); ++i) {
     Usage* const usage = measurement.add_usage();
@@ -155,6 +159,7 @@ absl::StatusOr<Cluster::Meters> Cluster::ReadMeters() {
     absl::StatusOr<Response> response = Expect(&member, kStopTimeoutMs);
     if (!response.ok()) return response.status();
     meters.members.push_back(response->usage());
+    if (meters.departure.empty()) meters.departure = response->departure();
   }
   absl::StatusOr<uint64_t> bytes = TrafficBytes(device_);
   if (!bytes.ok()) return bytes.status();

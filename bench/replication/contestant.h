@@ -90,7 +90,7 @@ class LeaderSide {
 // There is one per follower process.
 //
 // Threads: Listen(), Serve() and the destructor are called by the member's thread, in this order.
-// Stop() may be called by any thread after Listen().
+// One other thread may call Stop() and TakeDeparture() after Listen().
 class FollowerSide {
  public:
   virtual ~FollowerSide() = default;
@@ -101,6 +101,10 @@ class FollowerSide {
   // Passes each append to a ReplicaFollower and sends the responses that it asks for, until Stop().
   virtual void Serve() = 0;
   virtual void Stop() = 0;
+
+  // Returns why responses have not used the contestant's link since the last call, or "" if they
+  // have.
+  virtual std::string TakeDeparture() { return ""; }
 };
 
 // A contestant's name, its abilities, and the factories of its two sides.

@@ -10,6 +10,7 @@
 #include <memory>
 #include <string>
 #include <thread>
+#include <utility>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -52,8 +53,9 @@ Request Receive(ControlChannel* control) {
   return request;
 }
 
-void SendUsage(ControlChannel* control, const UsageMeter& meter) {
+void SendUsage(ControlChannel* control, const UsageMeter& meter, std::string departure) {
   Response response;
+  response.set_departure(std::move(departure));
   *response.mutable_usage() = meter.Read();
   Send(control, response);
 }
@@ -96,7 +98,6 @@ Measurement RunPhase(const PhaseGoal& goal, const Workload& workload, LeaderSide
   Measurement measurement = leader->Result();
   measurement.mutable_metrics()->set_drops(static_cast<double>(side->drops() - drops_before));
   side->TakeWaits(&measurement);
-  measurement.set_left_out_because(side->TakeDeparture());
   return measurement;
 }
 
@@ -109,7 +110,7 @@ int RunLeader(ControlChannel* control, const Setup& setup, const UsageMeter& met
   for (;;) {
     const Request request = Receive(control);
     if (request.read_usage()) {
-      SendUsage(control, meter);
+      SendUsage(control, meter, side->TakeDeparture());
     } else if (request.has_phase()) {
       Response response;
       *response.mutable_measurement() = RunPhase(request.phase(), setup.workload(), side, leader);
@@ -129,7 +130,7 @@ int RunFollower(ControlChannel* control, const Setup& setup, const UsageMeter& m
   *ready.mutable_host() = DescribeHost();
   Send(control, ready);
   std::thread requests([&] {
-    while (Receive(control).read_usage()) SendUsage(control, meter);
+    while (Receive(control).read_usage()) SendUsage(control, meter, side->TakeDeparture());
     side->Stop();
   });
   side->Serve();

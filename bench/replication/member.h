@@ -6,7 +6,7 @@
 //
 //     setup        connects a leader, or returns the address of a follower
 //     phase        runs a measurement (leader only)
-//     read_usage   returns the resources that the member has used
+//     read_usage   returns the resources that the member has used, and whether it has left its link
 //     stop         ends the member, without a response
 //
 // A member may send an error at any time and exit with status 1.

@@ -117,6 +117,12 @@ class CheckTest(unittest.TestCase):
                              NOT_READY, "^NOT READY: ")
         self.assertNotIn("\n2. ", report)
 
+    def test_measurement_whose_responses_use_grpc_is_left_out(self) -> None:
+        command = Command(self, [CARD, "run", self.card, PROGRAM, "--contestants=hawser_rdma",
+                                 "--depth=1", "--entries=1000", "--rounds=1", PATIENT], "grpc")
+        self.assertEqual(command.finish()[0], 1, command.output)
+        self.assertIn("were left out: a stream fell back to gRPC", command.output)
+
     def test_invalid_flags_are_refused_without_a_report(self) -> None:
         for flags, words in ((["--check=rehearsal"], "needs the emulated card"),
                              (["--check="], "needs the IP address"),

@@ -4,6 +4,7 @@
 //   byte    One entry has a changed byte.
 //   drop    One entry is accepted, but not sent.
 //   crash   The node aborts when it sends that entry.
+//   grpc    A follower moves its own messages to gRPC when it responds to that entry.
 //   vendor  The device reports the vendor of a card, so that soft-RoCE gets rdma_silent_ms.
 
 #include <infiniband/verbs.h>
@@ -48,6 +49,9 @@ int QueryDisguisedDevice(ibv_context* device, ibv_device_attr* attributes) {
 
 SendResult PlantedSend(Transport* transport, NodeId node, GroupId group, const MessageView& message,
                        Hold hold) {
+  if (node == 1 && message.index == kPlantedIndex && IsPlanted("grpc")) {
+    transport->PinLink(node, LinkKind::kGrpc).IgnoreError();
+  }
   if (node == 2 && message.entries.size() == 1 && message.entries[0].index == kPlantedIndex) {
     if (IsPlanted("drop")) return SendResult::kAccepted;
     if (IsPlanted("crash")) std::abort();
