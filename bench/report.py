@@ -157,7 +157,7 @@ def origin(results: dict) -> str:
 
 def header(results):
     """Returns paragraphs that describe the run."""
-    workload = results["summary"][0]["workload"]
+    workload = (results["summary"] or results["left_out"])[0]["workload"]
     goal, every = results["goal"], workload["ack_every"]
     length = f"{goal['entries']} entries" if goal["entries"] else f"{goal['seconds']:g} s"
     entries, followers = workload["entries_per_message"], workload["followers"]

@@ -433,7 +433,7 @@ int Replicate(const std::vector<std::string>& command) {
   absl::Status status = MeasureAll(*parts, &run);
   status.Update(AddSummaries(&run));
   run.set_error(std::string(status.message()));
-  if (!run.summary().empty()) {
+  if (!run.summary().empty() || !run.left_out().empty()) {
     std::fputs((overview ? FormatOverview(run) : FormatTables(run)).c_str(), stdout);
     if (absl::Status s = json.Write(run); !s.ok()) return PrintError(s.message());
   }

@@ -172,6 +172,7 @@ std::string FormatProgress(const Measurement& measurement, const Results& run, s
 }
 
 std::string FormatTables(const Results& run) {
+  if (run.summary().empty()) return FormatWarnings(run);
   std::string text;
   const bool has_system_calls = run.summary(0).median().has_system_calls_per_entry();
   for (int i = 0; i < run.summary_size();) {

@@ -1,5 +1,6 @@
 """Runs hawser-bench --check on the emulated card, also with planted faults."""
 
+import json
 import os
 import pathlib
 import socket
@@ -119,9 +120,14 @@ class CheckTest(unittest.TestCase):
 
     def test_measurement_whose_responses_use_grpc_is_left_out(self) -> None:
         command = Command(self, [CARD, "run", self.card, PROGRAM, "--contestants=hawser_rdma",
-                                 "--depth=1", "--entries=1000", "--rounds=1", PATIENT], "grpc")
-        self.assertEqual(command.finish()[0], 1, command.output)
-        self.assertIn("were left out: a stream fell back to gRPC", command.output)
+                                 "--depth=1", "--entries=1000", "--rounds=1", "--json=run.json",
+                                 PATIENT], "grpc")
+        code, text = command.finish()
+        self.assertEqual(code, 1, command.output)
+        self.assertRegex(command.output, "Left out: 1 measurement of hawser_rdma.*back to gRPC")
+        results = json.loads(text)
+        self.assertEqual((len(results["measurements"]), len(results["left_out"])), (0, 1))
+        self.assertIn("all measurements of a workload were left out", results["error"])
 
     def test_invalid_flags_are_refused_without_a_report(self) -> None:
         for flags, words in ((["--check=rehearsal"], "needs the emulated card"),

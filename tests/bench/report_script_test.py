@@ -47,6 +47,11 @@ class ReportScriptTest(unittest.TestCase):
                 self.check(results, words)
                 self.check(results_with(), words, is_expected=False)
 
+    def test_run_without_a_valid_measurement_has_its_reasons(self) -> None:
+        left_out = [{**results_with()["measurements"][0], "left_out_because": "a cut"}]
+        self.check(results_with(summary=[], measurements=[], left_out=left_out),
+                   "Left out: 1 measurement of hawser, 64 B, depth 1: a cut")
+
     def test_each_contestant_has_its_link(self) -> None:
         for name, link in (("hawser", "Hawser over gRPC"), ("hawser_rdma_shared", "over RDMA"),
                            ("grpc_batch", "plain gRPC"), ("etcd", "plain TCP")):
