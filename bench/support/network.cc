@@ -188,7 +188,8 @@ absl::StatusOr<std::string> DeviceOf(const std::string& host) {
     const size_t offset = v4 ? offsetof(sockaddr_in, sin_addr) : offsetof(sockaddr_in6, sin6_addr);
     if (std::memcmp(reinterpret_cast<const char*>(one->ifa_addr) + offset,
                     reinterpret_cast<const char*>(wanted->get()) + offset, v4 ? 4 : 16) == 0) {
-      device = one->ifa_name;
+      // An address can have a label, such as "ib0:1".
+      device.assign(one->ifa_name, std::strcspn(one->ifa_name, ":"));
     }
   }
   freeifaddrs(all);

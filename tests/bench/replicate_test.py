@@ -151,6 +151,12 @@ class ReplicateTest(unittest.TestCase):
             else:
                 self.assertEqual(results, "earlier")
 
+    def test_address_with_a_label_has_the_counters_of_its_device(self) -> None:
+        self.run_to_json("--hosts=127.0.0.9", "--contestants=tcp", "--depth=1", "--entries=10",
+                         "--rounds=1", launcher=(
+                             "unshare", "-r", "-n", "sh", "-c", 'ip link set lo up && ip address '
+                             'add 127.0.0.9/8 dev lo label lo:1 && exec "$@"', "sh"))
+
     def test_flagfile_can_have_windows_line_ends_and_trailing_spaces(self):
         flags = os.path.join(self.enterContext(tempfile.TemporaryDirectory()), "flags")
         with open(flags, "wb") as file:
