@@ -11,9 +11,13 @@ namespace hawser::bench::check {
 namespace {
 
 constexpr char kAddressCharacters[] = "0123456789abcdefABCDEF.:";
+// udev can name a device after its MAC address or its GUID, as in enx0002c9a1b2c3.
+constexpr size_t kMacDigits = 12;
 
-// Returns the length of the longest IP address with which `text` begins, or 0.
+// Returns the length of the longest address with which `text` begins, or 0.
 size_t AddressLength(absl::string_view text) {
+  const size_t digits = text.substr(0, text.find_first_not_of("0123456789abcdef")).size();
+  if (digits >= kMacDigits) return digits;
   std::string word(text.substr(0, text.find_first_not_of(kAddressCharacters)));
   for (in6_addr bytes; word.size() > 2; word.pop_back()) {
     if (inet_pton(AF_INET, word.c_str(), &bytes) == 1) return word.size();

@@ -22,7 +22,7 @@ inline constexpr int kExitFault = 3;
 inline absl::Status NotReady(absl::string_view why) { return absl::FailedPreconditionError(why); }
 inline absl::Status Fault(absl::string_view why) { return absl::InternalError(why); }
 
-// Returns `text` with the word ADDRESS in the place of each IP address.
+// Returns `text` with the word ADDRESS in the place of each IP address, MAC address and GUID.
 std::string WithoutAddresses(absl::string_view text);
 
 // A CheckReport collects the results of a check, and shows them as they come.

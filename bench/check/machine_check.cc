@@ -51,7 +51,7 @@ void AddDevice(const ctl::HostFacts& machine, const ProbedAddress& address, Mach
     if (device.name != address.device) continue;
     facts->set_software(device.is_software);
     facts->set_iwarp(device.type == "RNIC");
-    absl::StrAppend(text, device.name, ": ",
+    absl::StrAppend(text, WithoutAddresses(device.name), ": ",
                     device.is_software ? "a software driver" : HardwareText(device.name),
                     ", firmware ", device.firmware.empty() ? "unknown" : device.firmware);
     for (const ctl::RdmaPort& port : device.ports) {

@@ -31,6 +31,8 @@ TEST(CheckedDataTest, EntryOfAnotherNodeOrCycleIsADifference) {
 TEST(CheckReportTest, AddressesAreRemovedAndOtherNumbersStay) {
   EXPECT_EQ(WithoutAddresses("from 10.0.0.1:7001 to [fd77::2]:80, via 10.0.0.0/24 or ::1."),
             "from ADDRESS:7001 to [ADDRESS]:80, via ADDRESS/24 or ADDRESS.");
+  EXPECT_EQ(WithoutAddresses("rocex0002c90300a1b2c3 port 1 is DOWN: ip link set enx0002c9a1b2c3"),
+            "rocexADDRESS port 1 is DOWN: ip link set enxADDRESS");
   EXPECT_EQ(WithoutAddresses("failed: 0.3.4 took 1.5 ms"), "failed: 0.3.4 took 1.5 ms");
 }
 
