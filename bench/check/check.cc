@@ -38,19 +38,25 @@ absl::StatusOr<std::vector<std::string>> ParseCheckHosts(const std::vector<std::
         "a rehearsal needs the emulated card: hawser-card run DIRECTORY hawser-bench "
         "--check=rehearsal");
   }
-  SocketAddress other;
-  if (words.size() != 2 || words[0] == words[1] || !ToSocketAddress(words[1], 0, &other)) {
+  // The two commands and the probe must spell an address alike.
+  std::vector<std::string> hosts;
+  for (const std::string& word : words) {
+    SocketAddress address;
+    if (!ToSocketAddress(word, 0, &address) || IsWildcard(HostOf(address.get()))) continue;
+    hosts.push_back(HostOf(address.get()));
+  }
+  if (words.size() != 2 || hosts.size() != 2 || hosts[0] == hosts[1]) {
     return absl::InvalidArgumentError(
         "--check needs the IP address of this machine and that of the other one, for example "
         "--check=10.0.0.1,10.0.0.2, or else --check=rehearsal");
   }
-  const absl::StatusOr<int> listener = ListenTcp(HostPort(words[0], 0));
+  const absl::StatusOr<int> listener = ListenTcp(HostPort(hosts[0], 0));
   if (!listener.ok()) {
     return absl::InvalidArgumentError(absl::StrCat("--check: ", listener.status().message(),
                                                    "; name the address of this machine first"));
   }
   close(*listener);
-  return words;
+  return hosts;
 }
 
 absl::StatusOr<CheckPlan> PlanCheck(const CheckFlags& flags) {
@@ -102,7 +108,8 @@ Outcome Conduct(const CheckPlan& plan, const std::string& version, const std::st
   report.BeginStep("The machines");
   MachineFacts own;
   own.set_version(absl::StrCat(version, "/", kProtocolVersion));
-  const absl::Status ready = CheckMachine(plan.hosts[0], &own, &report);
+  const absl::Status ready = CheckMachine(HasEmulatedCard() ? kEmulatedCardHost : plan.hosts[0],
+                                          ProbeRdma("0.0.0.0"), /*root=*/"", &own, &report);
   report.AddMachine(leads ? 1 : 2, own);
   if (!ready.ok()) return report.Finish(ready);
   if (plan.hosts.size() > 1) {

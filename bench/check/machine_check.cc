@@ -10,10 +10,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "bench/replication/host.h"
-#include "bench/support/network.h"
 #include "tools/hawserctl/doctor_facts.h"
 #include "tools/hawserctl/doctor_report.h"
-#include "transport/link/rdma/rdma_probe.h"
 
 namespace hawser::bench::check {
 namespace {
@@ -31,35 +29,33 @@ std::string SystemLines(const ctl::HostFacts& machine) {
       is_unlimited ? "unlimited" : absl::StrCat(machine.locked_bytes_max / 1024, " KiB"), "\n");
 }
 
-// Returns the model of a card as its PCI numbers, and its driver.
-std::string HardwareText(const std::string& device) {
-  const std::filesystem::path path = absl::StrCat("/sys/class/infiniband/", device, "/device");
-  std::string vendor = "unknown";
-  std::string model = "unknown";
-  std::ifstream(path / "vendor") >> vendor;
-  std::ifstream(path / "device") >> model;
+// Returns the model of a card as its PCI numbers, and its driver. `path` is its directory in /sys.
+std::string HardwareText(const std::filesystem::path& path) {
+  const auto word = [&path](const char* file, std::string otherwise) {
+    std::ifstream(path / file) >> otherwise;
+    return otherwise;
+  };
   std::error_code error;
   const std::string driver = std::filesystem::read_symlink(path / "driver", error).filename();
-  return absl::StrCat("PCI ", vendor, ":", model, ", driver ", error ? "unknown" : driver);
+  // Only a driver that is not part of the kernel has a version.
+  const std::string version = word("driver/module/version", "");
+  return absl::StrCat("PCI ", word("vendor", "unknown"), ":", word("device", "unknown"),
+                      ", driver ", error ? "unknown" : driver, version.empty() ? "" : " ", version);
 }
 
-void AddDevice(const ctl::HostFacts& machine, const ProbedAddress& address, MachineFacts* facts) {
-  std::string* const text = facts->mutable_description();
-  facts->set_emulated(address.emulated);
-  if (address.emulated) return absl::StrAppend(text, "the emulated card\n");
-  for (const ctl::RdmaDevice& device : machine.devices) {
-    if (device.name != address.device) continue;
-    facts->set_software(device.is_software);
-    facts->set_iwarp(device.type == "RNIC");
-    absl::StrAppend(text, WithoutAddresses(device.name), ": ",
-                    device.is_software ? "a software driver" : HardwareText(device.name),
-                    ", firmware ", device.firmware.empty() ? "unknown" : device.firmware);
-    for (const ctl::RdmaPort& port : device.ports) {
-      if (port.number != address.port) continue;
-      absl::StrAppend(text, "; ", facts->iwarp() ? "iWARP" : port.link_layer, ", ", port.rate);
-    }
-    *text += "\n";
+// Returns a line about a device and its port `number`, or all its ports if that is 0.
+std::string DeviceLine(const std::string& root, const ctl::RdmaDevice& device, int number) {
+  const std::string path = absl::StrCat(root, "/sys/class/infiniband/", device.name, "/device");
+  std::string line =
+      absl::StrCat(WithoutAddresses(device.name), ": ",
+                   device.is_software ? "a software driver" : HardwareText(path), ", firmware ",
+                   device.firmware.empty() ? "unknown" : device.firmware);
+  for (const ctl::RdmaPort& port : device.ports) {
+    if (number != 0 && port.number != number) continue;
+    absl::StrAppend(&line, "; port ", port.number, ": ", port.state, ", ",
+                    device.type == "RNIC" ? "iWARP" : port.link_layer, ", ", port.rate);
   }
+  return line + "\n";
 }
 
 // Returns the first problem that the doctor has found.
@@ -74,26 +70,45 @@ absl::Status ProblemOf(const ctl::Report& doctor) {
       "DIRECTORY hawser-bench --check=rehearsal, or tools/benchmark --check=rehearsal");
 }
 
-}  // namespace
-
-absl::Status CheckMachine(const std::string& host, MachineFacts* facts, CheckReport* report) {
-  const ctl::HostFacts machine = ctl::GatherFacts();
-  facts->set_description(SystemLines(machine));
-  const ctl::Report doctor = ctl::Diagnose(machine, ProbeRdma("0.0.0.0"));
+// Returns the port that has the address `host`, if RDMA can work there.
+absl::StatusOr<ProbedAddress> FindPort(const std::string& host, const ctl::HostFacts& machine,
+                                       const RdmaProbe& probe, CheckReport* report) {
+  const ctl::Report doctor = ctl::Diagnose(machine, probe);
   if (!doctor.rdma) return ProblemOf(doctor);
   for (const ctl::Finding& finding : doctor.findings) {
     if (finding.kind != ctl::Finding::Kind::kNote) continue;
     report->Show(absl::StrCat("Note: ", finding.text));
     if (!finding.command.empty()) report->Show(absl::StrCat("      ", finding.command));
   }
-  const RdmaProbe probe = ProbeRdma(HasEmulatedCard() ? kEmulatedCardHost : host);
-  if (!probe.ok()) return NotReady(probe.status().message());
-  if (probe->empty() || !probe->front().status.ok()) {
-    report->Show(absl::StrCat("RDMA works at: ", absl::StrJoin(doctor.addresses, ", ")));
-    return NotReady("no RDMA port of this machine has the first address of --check");
+  for (const ProbedAddress& address : *probe) {
+    if (address.host != host || absl::IsNotFound(address.status)) continue;
+    if (!address.status.ok()) return NotReady(address.status.message());
+    return address;
   }
-  AddDevice(machine, probe->front(), facts);
-  return absl::OkStatus();
+  report->Show(absl::StrCat("RDMA works at: ", absl::StrJoin(doctor.addresses, ", ")));
+  return NotReady("no RDMA port of this machine has the first address of --check");
+}
+
+}  // namespace
+
+absl::Status CheckMachine(const std::string& host, const RdmaProbe& probe, const std::string& root,
+                          MachineFacts* facts, CheckReport* report) {
+  const ctl::HostFacts machine = ctl::GatherFacts(root);
+  const absl::StatusOr<ProbedAddress> port = FindPort(host, machine, probe, report);
+  std::string* const text = facts->mutable_description();
+  *text += SystemLines(machine);
+  facts->set_emulated(port.ok() && port->emulated);
+  if (facts->emulated()) *text += "the emulated card\n";
+  for (const ctl::RdmaDevice& device : machine.devices) {
+    if (!port.ok()) {
+      *text += DeviceLine(root, device, /*number=*/0);
+    } else if (device.name == port->device) {
+      *text += DeviceLine(root, device, port->port);
+      facts->set_software(device.is_software);
+      facts->set_iwarp(device.type == "RNIC");
+    }
+  }
+  return port.status();
 }
 
 }  // namespace hawser::bench::check

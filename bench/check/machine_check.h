@@ -8,12 +8,15 @@
 #include "absl/status/status.h"
 #include "bench/check/check.pb.h"
 #include "bench/check/check_report.h"
+#include "transport/link/rdma/rdma_probe.h"
 
 namespace hawser::bench::check {
 
-// Describes the machine and the device with the IP address `host` in `facts`, as far as they are
-// known, and shows the doctor's advice. Returns NotReady() with a remedy if RDMA cannot work.
-absl::Status CheckMachine(const std::string& host, MachineFacts* facts, CheckReport* report);
+// Adds the machine and the device with the IP address `host` to `facts`, and shows the doctor's
+// advice. If RDMA cannot work there, adds all devices, and returns NotReady() with a remedy.
+// `probe` has all addresses of the machine. `root` precedes the paths of its files.
+absl::Status CheckMachine(const std::string& host, const RdmaProbe& probe, const std::string& root,
+                          MachineFacts* facts, CheckReport* report);
 
 }  // namespace hawser::bench::check
 

@@ -1,8 +1,13 @@
+#include <filesystem>
+#include <fstream>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "bench/check/check_report.h"
 #include "bench/check/checked_data.h"
+#include "bench/check/machine_check.h"
+#include "gmock/gmock.h"
 #include "gtest/gtest.h"
 
 namespace hawser::bench::check {
@@ -46,6 +51,84 @@ TEST(CheckReportTest, FileBeginsWithTheVerdictAndKeepsTheFirmware) {
   EXPECT_EQ(report.Finish(NotReady("no 10.0.0.2")).report(),
             "NOT READY: no ADDRESS\n\ntitle\n    Machine 1:\n      firmware 214.0.253.1\n"
             "    at ADDRESS\n");
+}
+
+// A machine with two cards. The first has two ports, and the second is named after its GUID.
+class MachineCheckTest : public testing::Test {
+ protected:
+  static constexpr char kFirst[] = "mlx4_0";
+  static constexpr char kSecond[] = "rocex0002c90300a1b2c3";
+
+  MachineCheckTest() {
+    Write("proc/self/status", "CapEff: 4000");  // The limit of locked memory does not apply.
+    AddCard(kFirst, "0x1003", "mlx4_core", "2.42.5000");
+    AddPort(kFirst, "1", "1: DOWN", "InfiniBand");
+    AddPort(kFirst, "2", "4: ACTIVE", "InfiniBand");
+    AddCard(kSecond, "0x101d", "mlx5_core", "22.39.1.2");
+    AddPort(kSecond, "1", "4: ACTIVE", "Ethernet");
+    Write("sys/bus/pci/drivers/mlx5_core/module/version", "24.10-1.1.4");
+  }
+  ~MachineCheckTest() override { std::filesystem::remove_all(root_); }
+
+  void Write(const std::string& file, const std::string& line) {
+    std::filesystem::create_directories((root_ / file).parent_path());
+    std::ofstream(root_ / file) << line << "\n";
+  }
+
+  void AddCard(const std::string& name, const std::string& model, const std::string& driver,
+               const std::string& firmware) {
+    const std::string card = "sys/class/infiniband/" + name;
+    const std::string slot = "sys/devices/" + model;
+    Write(card + "/fw_ver", firmware);
+    Write(card + "/node_type", "1: CA");
+    Write(slot + "/vendor", "0x15b3");
+    Write(slot + "/device", model);
+    std::filesystem::create_symlink("../../../../" + slot, root_ / card / "device");
+    std::filesystem::create_symlink("../../bus/pci/drivers/" + driver, root_ / slot / "driver");
+  }
+
+  void AddPort(const std::string& card, const std::string& number, const std::string& state,
+               const std::string& layer) {
+    const std::string port = "sys/class/infiniband/" + card + "/ports/" + number;
+    Write(port + "/state", state);
+    Write(port + "/link_layer", layer);
+    Write(port + "/rate", "40 Gb/sec");
+  }
+
+  // Returns the report of a check that ends after its first step.
+  std::string ReportFor(const std::string& host) {
+    const std::vector<ProbedAddress> probe = {
+        {"192.0.2.9", absl::NotFoundError("no device"), "", 0, false},
+        {"192.0.2.11", absl::UnavailableError("mlx4_0 port 1 is not active"), "", 0, false},
+        {"192.0.2.12", absl::OkStatus(), kFirst, 2, false},
+        {"2001:db8::21", absl::OkStatus(), kSecond, 1, false}};
+    CheckReport report("title", [](const std::string&) {});
+    MachineFacts facts;
+    const absl::Status status = CheckMachine(host, probe, root_, &facts, &report);
+    report.AddMachine(1, facts);
+    return report.Finish(status).report();
+  }
+
+  const std::filesystem::path root_ = testing::TempDir() + "/machine_check";
+};
+
+TEST_F(MachineCheckTest, ReportNamesOnlyTheCardAndThePortOfTheAddress) {
+  using testing::AllOf, testing::EndsWith, testing::StartsWith;
+  EXPECT_THAT(ReportFor("192.0.2.12"),
+              AllOf(StartsWith("PASSED"),
+                    EndsWith("unlimited\n      mlx4_0: PCI 0x15b3:0x1003, driver mlx4_core, "
+                             "firmware 2.42.5000; port 2: ACTIVE, InfiniBand, 40 Gb/sec\n")));
+  EXPECT_THAT(ReportFor("2001:db8::21"),
+              EndsWith("unlimited\n      rocexADDRESS: PCI 0x15b3:0x101d, driver mlx5_core "
+                       "24.10-1.1.4, firmware 22.39.1.2; port 1: ACTIVE, Ethernet, 40 Gb/sec\n"));
+}
+
+TEST_F(MachineCheckTest, AddressThatCannotWorkHasItsCauseAndAllCards) {
+  using testing::AllOf, testing::HasSubstr, testing::StartsWith;
+  EXPECT_THAT(ReportFor("192.0.2.11"),
+              AllOf(StartsWith("NOT READY: mlx4_0 port 1 is not active"),
+                    HasSubstr("firmware 2.42.5000; port 1: DOWN"), HasSubstr("driver mlx5_core")));
+  EXPECT_THAT(ReportFor("192.0.2.9"), StartsWith("NOT READY: no RDMA port of this machine has"));
 }
 
 }  // namespace

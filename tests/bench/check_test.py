@@ -133,6 +133,8 @@ class CheckTest(unittest.TestCase):
         for flags, words in ((["--check=rehearsal"], "needs the emulated card"),
                              (["--check="], "needs the IP address"),
                              (["--check=127.0.0.1,host"], "needs the IP address"),
+                             (["--check=0.0.0.0,127.0.0.4"], "needs the IP address"),
+                             (["--check=::1,0:0::1"], "needs the IP address"),
                              (["--check=192.0.2.7,127.0.0.1"], "address of this machine first"),
                              (["--check=127.0.0.1,127.0.0.4", "--tls"], "combined with --tls"),
                              (["--check=127.0.0.1,127.0.0.4", "--seconds=0"], "above 0"),
