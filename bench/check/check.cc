@@ -87,7 +87,6 @@ absl::Status Lead(CheckPlan plan, const MachineFacts& own, Partner* partner, Che
     }
     report->AddMachine(2, *other);
   }
-  plan.has_software_device = own.software() || other->software();
   plan.has_iwarp = own.iwarp() || other->iwarp();
   absl::Status status = CheckStream(plan, report);
   if (status.ok()) status = MeasureCommits(plan, report);

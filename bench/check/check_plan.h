@@ -17,8 +17,7 @@ struct CheckPlan {
   Workload workload;
   // How long false alarms are counted, under load and again at rest.
   double seconds = 0;
-  // True if one of the two devices is of this kind.
-  bool has_software_device = false;
+  // True if one of the two devices uses iWARP.
   bool has_iwarp = false;
 };
 

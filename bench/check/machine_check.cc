@@ -104,7 +104,6 @@ absl::Status CheckMachine(const std::string& host, const RdmaProbe& probe, const
       *text += DeviceLine(root, device, /*number=*/0);
     } else if (device.name == port->device) {
       *text += DeviceLine(root, device, port->port);
-      facts->set_software(device.is_software);
       facts->set_iwarp(device.type == "RNIC");
     }
   }

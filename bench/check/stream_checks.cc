@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/time/time.h"
@@ -28,6 +29,8 @@ constexpr uint32_t kCutSizeBits = 14;
 constexpr uint32_t kCutGapUs = 1000;
 constexpr absl::Duration kTimeBetweenCuts = absl::Milliseconds(200);
 constexpr absl::Duration kReturnPatience = absl::Seconds(30);
+// A part of the cause of a fallback after rdma_silent_ms.
+constexpr char kCauseOfWatch[] = "the card has confirmed nothing";
 // At rest, the entries resemble the heartbeats of a Raft.
 constexpr uint32_t kRestSizeBits = 6;
 constexpr uint32_t kRestGapUs = 100'000;
@@ -141,8 +144,12 @@ class StreamChecks {
     const std::string option = absl::StrCat("rdma_silent_ms=", SilentMs());
     const bool has_alarms = nodes_.departures() != departures;
     if (has_alarms) report_.Add(absl::StrCat("The last cause: ", nodes_.state(0).fallback_cause()));
-    if (plan_.has_software_device || plan_.has_iwarp || SilentMs() == 0) {
-      report_.Add(absl::StrCat(option, " is not tested: it is off with 0, iWARP or soft-RoCE."));
+    const auto is_of_watch = [](const auto& cause) {
+      return absl::StrContains(cause.first, kCauseOfWatch);
+    };
+    if (std::none_of(causes_.begin(), causes_.end(), is_of_watch)) {
+      report_.Add(absl::StrCat(
+          option, " is not tested: it has noticed no cut. It is off with 0, iWARP or soft-RoCE."));
     } else if (has_alarms) {
       report_.Add(absl::StrCat(option, " does not suit this fabric; ", AdviceAgainstAlarms(), "."));
     } else {

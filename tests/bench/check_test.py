@@ -78,6 +78,7 @@ class CheckTest(unittest.TestCase):
                       "All bytes were right", "reported as lost: 0", "rdma_silent_ms=100 "):
             self.assertIn(words, report)
         self.assertRegex(report, r"\d+ x .*the card has confirmed nothing for 100 ms")
+        self.assertNotIn("is not tested", report)
         self.assertEqual(report.count(": RDMA "), 3 if len(os.sched_getaffinity(0)) > 1 else 2)
         self.assertNotIn(socket.gethostname(), report.split())
 
@@ -90,6 +91,10 @@ class CheckTest(unittest.TestCase):
         report = self.expect(command, 0, "^PASSED")
         self.assertRegex(report, "Under load: [1-9]")
         self.assertIn("rdma_silent_ms=100 does not suit this fabric", report)
+
+    def test_watch_that_is_off_gets_no_verdict(self) -> None:
+        report = self.expect(self.start("rehearsal", "--options=rdma_silent_ms=0"), 0, "^PASSED")
+        self.assertIn("rdma_silent_ms=0 is not tested", report)
 
     def test_planted_faults_are_named(self) -> None:
         for planted, cause in (
