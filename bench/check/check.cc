@@ -78,7 +78,7 @@ absl::StatusOr<CheckPlan> PlanCheck(const CheckFlags& flags) {
 absl::Status Lead(CheckPlan plan, const MachineFacts& own, Partner* partner, CheckReport* report) {
   absl::StatusOr<MachineFacts> other = own;
   if (plan.hosts.size() > 1) {
-    other = partner->Connect(plan.hosts[1], own);
+    other = partner->Connect(plan.hosts[1], own, report);
     if (!other.ok()) return other.status();
     if (other->version() != own.version() || other->emulated() != own.emulated()) {
       return NotReady(

@@ -3,6 +3,7 @@
 #include <poll.h>
 
 #include <array>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
@@ -40,12 +41,29 @@ absl::StatusOr<Note> ReceiveNote(ControlChannel* channel) {
   return note;
 }
 
+// Returns the first connection that begins with facts. A test of the firewall can come before it.
+absl::StatusOr<std::unique_ptr<ControlChannel>> AcceptLeader(int listener) {
+  for (pollfd waiting = {listener, POLLIN, 0}; poll(&waiting, 1, kStartMs) > 0;) {
+    const absl::StatusOr<int> fd = AcceptTcp(listener);
+    if (!fd.ok()) return NotReady(fd.status().message());
+    auto channel = std::make_unique<ControlChannel>(*fd);
+    if (ReceiveNote(channel.get()).value_or(Note()).has_facts()) return channel;
+  }
+  return OtherHasNotStarted();
+}
+
 }  // namespace
 
-absl::StatusOr<MachineFacts> Partner::Connect(const std::string& host, const MachineFacts& own) {
+absl::StatusOr<MachineFacts> Partner::Connect(const std::string& host, const MachineFacts& own,
+                                              CheckReport* report) {
   const int64_t deadline_ns = NowNs() + int64_t{kStartMs} * 1'000'000;
   absl::StatusOr<int> fd;
+  absl::Status shown;
   while (fd = ConnectTcp(HostPort(host, kServePort)), !fd.ok()) {
+    // The error tells a firewall from a command that has not started.
+    if (std::exchange(shown, fd.status()) != fd.status()) {
+      report->Show(absl::StrCat(shown.message(), "; trying again"));
+    }
     if (NowNs() > deadline_ns) return OtherHasNotStarted();
     absl::SleepFor(kConnectPause);
   }
@@ -88,21 +106,20 @@ absl::StatusOr<Outcome> ServeCheck(const std::string& host, const MachineFacts& 
                                    const CheckReport::Printer& print) {
   const absl::StatusOr<int> listener = ListenTcp(HostPort(host, kServePort));
   if (!listener.ok()) return NotReady(listener.status().message());
-  std::array<pollfd, 2> polls = {{{*listener, POLLIN, 0}, {-1, POLLIN, 0}}};
-  if (poll(polls.data(), 1, kStartMs) <= 0) return OtherHasNotStarted();
-  const absl::StatusOr<int> fd = AcceptTcp(*listener);
-  if (!fd.ok()) return NotReady(fd.status().message());
-  ControlChannel channel(*fd);
-  polls[1].fd = *fd;
+  const absl::StatusOr<std::unique_ptr<ControlChannel>> leader = AcceptLeader(*listener);
+  if (!leader.ok()) return leader.status();
+  ControlChannel& channel = **leader;
   Note facts;
   *facts.mutable_facts() = own;
+  channel.Send(facts.SerializeAsString()).IgnoreError();
+  std::array<pollfd, 2> polls = {{{*listener, POLLIN, 0}, {channel.fd(), POLLIN, 0}}};
   for (int members = 0; poll(polls.data(), polls.size(), kSilenceMs) > 0;) {
     if (polls[0].revents != 0) ServeMember(*listener, members++ == 0 ? kNodeName : "follower");
     if (polls[1].revents == 0) continue;
     const absl::StatusOr<Note> note = ReceiveNote(&channel);
     if (!note.ok()) break;
     if (note->has_outcome()) return note->outcome();
-    if (note->has_facts() || note->ping()) channel.Send(facts.SerializeAsString()).IgnoreError();
+    if (note->ping()) channel.Send(facts.SerializeAsString()).IgnoreError();
     print(note->progress());
   }
   return OtherHasEnded();

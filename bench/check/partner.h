@@ -22,8 +22,10 @@ namespace hawser::bench::check {
 // There is one per leading command. It owns the socket. Threads: the main thread.
 class Partner {
  public:
-  // Waits until the command at the IP address `host` has started, and returns its facts.
-  absl::StatusOr<MachineFacts> Connect(const std::string& host, const MachineFacts& own);
+  // Waits until the command at the IP address `host` has started, and returns its facts. Shows
+  // why it cannot be reached meanwhile.
+  absl::StatusOr<MachineFacts> Connect(const std::string& host, const MachineFacts& own,
+                                       CheckReport* report);
 
   // Returns NotReady() if the partner was connected, and has ended or does not respond.
   absl::Status Ping();

@@ -82,6 +82,21 @@ class CheckTest(unittest.TestCase):
         self.assertEqual(report.count(": RDMA "), 3 if len(os.sched_getaffinity(0)) > 1 else 2)
         self.assertNotIn(socket.gethostname(), report.split())
 
+    def test_leading_command_says_why_it_waits(self) -> None:
+        first = self.start("127.0.0.1,127.0.0.4")
+        first.read_until("Connection refused; trying again")
+        self.start("127.0.0.4,127.0.0.1").read_until("All bytes were right")
+
+    def test_probe_of_the_port_does_not_end_the_waiting_command(self) -> None:
+        second = self.start("127.0.0.4,127.0.0.1")
+        while second.process.poll() is None:
+            with socket.socket() as probe:
+                if probe.connect_ex(("127.0.0.4", 7400)) == 0:
+                    break
+            time.sleep(0.05)
+        self.start("127.0.0.1,127.0.0.4")
+        second.read_until("All bytes were right")
+
     def test_pauses_of_the_fabric_count_as_false_alarms(self) -> None:
         command = self.start("rehearsal", "--seconds=3")
         command.read_until("Under load, for")
