@@ -80,12 +80,11 @@ absl::Status Lead(CheckPlan plan, const MachineFacts& own, Partner* partner, Che
   if (plan.hosts.size() > 1) {
     other = partner->Connect(plan.hosts[1], own, report);
     if (!other.ok()) return other.status();
-    if (other->version() != own.version() || other->emulated() != own.emulated()) {
-      return NotReady(
-          "both machines must run --check with the same version of Hawser, and both with the "
-          "emulated card or both without it");
-    }
     report->AddMachine(2, *other);
+    if (other->settings() != own.settings()) {
+      return NotReady(absl::StrCat("both commands need the same version and flags\nMachine 1: ",
+                                   own.settings(), "\nMachine 2: ", other->settings()));
+    }
   }
   plan.has_iwarp = own.iwarp() || other->iwarp();
   absl::Status status = CheckStream(plan, report);
@@ -96,7 +95,19 @@ absl::Status Lead(CheckPlan plan, const MachineFacts& own, Partner* partner, Che
   return there.ok() ? status : there;
 }
 
-Outcome Conduct(const CheckPlan& plan, const std::string& version, const std::string& title) {
+// Returns the facts that do not depend on the machine.
+MachineFacts FactsOfCommand(const CheckFlags& flags, const std::string& version) {
+  const std::string commit = WorkTreeCommit();
+  MachineFacts facts;
+  facts.set_description(
+      absl::StrCat("Hawser ", version, commit == "unknown" ? "" : ", commit " + commit, "\n"));
+  facts.set_settings(absl::StrCat(version, " (protocol ", kProtocolVersion, ")",
+                                  HasEmulatedCard() ? " on the emulated card" : "", " --seconds=",
+                                  flags.seconds, " --options='", flags.options, "'"));
+  return facts;
+}
+
+Outcome Conduct(const CheckPlan& plan, MachineFacts own, const std::string& title) {
   Partner partner;
   CheckReport report(title, [&partner](const std::string& text) {
     PrintNow(text);
@@ -105,8 +116,6 @@ Outcome Conduct(const CheckPlan& plan, const std::string& version, const std::st
   // Both commands have the same two addresses, so they agree on who leads.
   const bool leads = plan.hosts.front() <= plan.hosts.back();
   report.BeginStep("The machines");
-  MachineFacts own;
-  own.set_version(absl::StrCat(version, "/", kProtocolVersion));
   const absl::Status ready = CheckMachine(HasEmulatedCard() ? kEmulatedCardHost : plan.hosts[0],
                                           ProbeRdma("0.0.0.0"), /*root=*/"", &own, &report);
   report.AddMachine(leads ? 1 : 2, own);
@@ -130,12 +139,11 @@ absl::StatusOr<int> RunCheck(const CheckFlags& flags, const std::string& version
   const absl::StatusOr<CheckPlan> plan = PlanCheck(flags);
   if (!plan.ok()) return plan.status();
   const std::string date = DateNow();
-  const std::string commit = WorkTreeCommit();
-  const std::string title = absl::StrCat(
-      "Check of a fabric with Hawser ", version, commit == "unknown" ? "" : ", commit " + commit,
-      ", ", date, flags.options.empty() ? "" : "\nOptions: ", WithoutAddresses(flags.options));
+  const std::string title =
+      absl::StrCat("Check of a fabric, ", date,
+                   flags.options.empty() ? "" : "\nOptions: ", WithoutAddresses(flags.options));
   PrintNow(title + "\n");
-  const Outcome outcome = Conduct(*plan, version, title);
+  const Outcome outcome = Conduct(*plan, FactsOfCommand(flags, version), title);
   const std::string& report = outcome.report();
   PrintNow(absl::StrCat("\n", report.substr(0, report.find("\n\n")), "\n"));
   // With the time in its name, the file replaces no earlier report.

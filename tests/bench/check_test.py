@@ -82,6 +82,13 @@ class CheckTest(unittest.TestCase):
         self.assertEqual(report.count(": RDMA "), 3 if len(os.sched_getaffinity(0)) > 1 else 2)
         self.assertNotIn(socket.gethostname(), report.split())
 
+    def test_flags_of_only_one_command_are_refused(self) -> None:
+        for command in (self.start("127.0.0.1,127.0.0.4"),
+                        self.start("127.0.0.4,127.0.0.1", "--options=rdma_traffic_class=106")):
+            report = self.expect(command, NOT_READY, "the same version and flags")
+            self.assertRegex(report, "Machine 2: .*--options='rdma_traffic_class=106'")
+            self.assertRegex(report, r"Machine 2:\n +Hawser \d")
+
     def test_leading_command_says_why_it_waits(self) -> None:
         first = self.start("127.0.0.1,127.0.0.4")
         first.read_until("Connection refused; trying again")
