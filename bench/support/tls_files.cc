@@ -15,7 +15,7 @@
 namespace hawser::bench {
 namespace {
 
-// Longer than any run.
+// Longer than any run, and than the difference between the clocks of two machines.
 constexpr long kValidSeconds = 365L * 24 * 3600;
 
 absl::StatusOr<std::string> MakeFile(const std::string& content) {
@@ -37,6 +37,7 @@ std::vector<Credentials> IssueCredentials(int followers) {
     const uint64_t node = i == 0 ? kLeaderNode : FollowerNode(i - 1);
     CertificateRequest request;
     request.uris = {absl::StrCat("hawser://", kClusterId, "/", node)};
+    request.valid_from_s = -kValidSeconds;
     request.valid_to_s = kValidSeconds;
     const IssuedCertificate issued = authority.Issue(request);
     all.emplace_back();

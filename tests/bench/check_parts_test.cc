@@ -1,3 +1,6 @@
+#include <openssl/pem.h>
+
+#include <ctime>
 #include <filesystem>
 #include <fstream>
 #include <set>
@@ -7,6 +10,7 @@
 #include "bench/check/check_report.h"
 #include "bench/check/checked_data.h"
 #include "bench/check/machine_check.h"
+#include "bench/support/tls_files.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 
@@ -51,6 +55,17 @@ TEST(CheckReportTest, FileBeginsWithTheVerdictAndKeepsTheFirmware) {
   EXPECT_EQ(report.Finish(NotReady("no 10.0.0.2")).report(),
             "NOT READY: no ADDRESS\n\ntitle\n    Machine 1:\n      firmware 214.0.253.1\n"
             "    at ADDRESS\n");
+}
+
+TEST(CheckCredentialsTest, MachineWhoseClockIsADayBehindAcceptsThem) {
+  const std::string text = IssueCredentials(/*followers=*/1)[0].certificate();
+  BIO* const input = BIO_new_mem_buf(text.c_str(), -1);
+  X509* const certificate = PEM_read_bio_X509(input, nullptr, nullptr, nullptr);
+  ASSERT_NE(certificate, nullptr);
+  time_t yesterday = std::time(nullptr) - 24L * 3600;
+  EXPECT_LT(X509_cmp_time(X509_get0_notBefore(certificate), &yesterday), 0);
+  X509_free(certificate);
+  BIO_free(input);
 }
 
 // A machine with two cards. The first has two ports, and the second is named after its GUID.
