@@ -16,6 +16,7 @@
 #include <cstring>
 #include <filesystem>
 #include <fstream>
+#include <map>
 #include <system_error>
 #include <vector>
 
@@ -218,7 +219,10 @@ absl::StatusOr<uint64_t> TrafficBytes(const std::string& device) {
   }
   if (device == "lo") return received;
   uint64_t bytes = received + sent;
-  for (const fs::path& port : RdmaPorts(device)) {
+  // The search reads up to 1,024 files for each port, which would count as another program's load.
+  static auto* const known = new std::map<std::string, std::vector<fs::path>>;
+  if (known->count(device) == 0) known->emplace(device, RdmaPorts(device));
+  for (const fs::path& port : known->at(device)) {
     for (const char* counter : {"counters/port_rcv_data", "counters/port_xmit_data"}) {
       // RDMA hardware counts its traffic in units of 4 bytes, and separately from the traffic of
       // the network device. Software drivers have no such counters.

@@ -43,6 +43,7 @@ bool HasEmulatedCard();
 
 // Returns the number of bytes that `device` has sent and received since it was created, including
 // the headers of packets. The loopback device counts each packet once. Includes RDMA traffic.
+// Only one thread may call it.
 absl::StatusOr<uint64_t> TrafficBytes(const std::string& device);
 
 }  // namespace hawser::bench

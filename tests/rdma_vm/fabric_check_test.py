@@ -23,7 +23,7 @@ class FabricCheckTest(fabric_check.FabricCheck):
         self.run_cases(CASES, "--accel=tcg", "--cpus=1", "--icount")
         report = self.report("healthy", 0)
         self.assertRegex(report, "(?s)^PASSED.*locked memory: 8192 KiB.*nic0: .*nic1: ")
-        self.assertNotIn("rehearsal", report)
+        self.assertNotRegex(report, "rehearsal|back to back.*was busy")
         self.assertRegex(report, r"\d+ x .*the card has confirmed nothing for 20 ms")
         self.assertRegex(report, "rdma_silent_ms=20 (suits|does not suit) this fabric")
         self.assertIn("Messages reported as lost: 0.", report)
