@@ -1,6 +1,9 @@
 #include "bench/check/checked_data.h"
 
+#include <endian.h>
+
 #include <algorithm>
+#include <cstring>
 #include <random>
 
 #include "absl/strings/str_cat.h"
@@ -10,8 +13,11 @@ namespace hawser::bench::check {
 
 CheckedData::CheckedData(uint64_t node) : bytes_(kSnapshotBytes, '\0') {
   // The standard defines this sequence, so both machines get the same one.
-  std::mt19937 random(static_cast<uint32_t>(node));
-  for (char& byte : bytes_) byte = static_cast<char>(random());
+  std::mt19937_64 random(node);
+  for (size_t i = 0; i < kSnapshotBytes; i += sizeof(uint64_t)) {
+    const uint64_t word = htole64(random());
+    std::memcpy(&bytes_[i], &word, sizeof(word));
+  }
 }
 
 absl::string_view CheckedData::Entry(uint64_t index, uint32_t size_bits) const {

@@ -19,7 +19,7 @@ constexpr absl::Duration kUpdatePause = absl::Milliseconds(20);
 constexpr absl::Duration kConnectPatience = absl::Seconds(15);
 constexpr absl::Duration kDrainPatience = absl::Seconds(60);
 // By default, repeated cuts would keep a stream away from RDMA for minutes.
-constexpr const char* kQuickReturn[] = {"rdma_retry_ms_max=500", "rdma_quarantine_ms=500"};
+constexpr const char* kQuickReturn[] = {"rdma_retry_ms_max=100", "rdma_quarantine_ms=100"};
 
 std::string NodeText(int node) { return absl::StrCat("the node of machine ", node + 1); }
 

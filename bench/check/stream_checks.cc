@@ -99,7 +99,7 @@ class StreamChecks {
     if (!status.ok()) return status;
     report_.Add(absl::StrCat("Pause of the messages: ", MedianAndMaximum(pauses_ms_), "."));
     report_.Add(absl::StrCat(
-        "Return to RDMA, with delays limited to 0.5 s: ", MedianAndMaximum(returns_ms_), "."));
+        "Return to RDMA, with delays limited to 0.1 s: ", MedianAndMaximum(returns_ms_), "."));
     for (const auto& [cause, count] : causes_) report_.Add(absl::StrCat(count, " x ", cause));
     status = StopTraffic();
     report_.Add(absl::StrCat("Messages reported as lost: ", nodes_.lost() - lost, "."));

@@ -18,7 +18,7 @@ start() {
   mkdir -p -m 777 /run/cases/$1.$2
   cd /run/cases/$1.$2
   prlimit --memlock=$(($4 * 1024)) setpriv --reuid=65534 --regid=65534 --clear-groups \
-    /run/hawser-bench --check=10.77.0.$2,10.77.0.$3 --seconds=1 --allow_debug_build > output 2>&1 &
+    /run/hawser-bench --check=10.77.0.$2,10.77.0.$3 --seconds=.2 --allow_debug_build > output 2>&1 &
   pids[$2]=$!
 }
 both() { start $1 1 2 8192; start $1 2 1 8192; }
