@@ -78,17 +78,21 @@ class ClusterSurvey {
   }
 
  private:
-  // Asks the first node again if another one has not responded. It may have noticed a failure while
-  // this program was waiting.
+  // Asks the first node again, or with --strict all nodes, if another one has not responded. They
+  // may have noticed a failure while this program was waiting.
   void Refresh() {
     const bool all = std::all_of(responses_.begin(), responses_.end(),
                                  [](const auto& entry) { return entry.second.error.empty(); });
     if (all) return;
-    // Only a status from after the start of this command shows whether that node has just stopped.
+    // Only a status from after the start of this command shows whether that node was restarted.
     if (flags_.strict) absl::SleepFor(started_ + kStatusAgeMax - absl::Now());
-    NodeResponse& first = responses_[first_];
-    const NodeResponse newer = Ask(first.address, flags_.tls_server_name);
-    if (newer.error.empty()) first = newer;
+    for (auto& [node, response] : responses_) {
+      if (!response.error.empty() || (node != first_ && !flags_.strict)) continue;
+      const bool is_given = absl::c_linear_search(given_, response.address);
+      const NodeResponse newer =
+          is_given ? Ask(response.address, flags_.tls_server_name) : AskPeer(node);
+      if (newer.error.empty()) response = newer;
+    }
   }
 
   NodeResponse Ask(const std::string& address, const std::string& server_name) const {

@@ -139,15 +139,19 @@ admin::NodeReports ReportsOf(uint64_t first, const Responses& responses) {
   return reports;
 }
 
-// Returns true if the responses describe different processes of one node. A server's status is a
-// moment old, so it can be from before a restart of another node.
-bool MixProcesses(const Responses& responses) {
+// Returns true if the responses disagree about the process of a node, or about whether a stream is
+// up. A server's status is a moment old, so it can be from before a restart of another node.
+bool Disagree(const Responses& responses) {
   std::map<uint64_t, std::set<uint64_t>> processes;
   for (const auto& [node, response] : responses) {
     if (response.error.empty()) processes[node].insert(response.list.node().incarnation());
     for (const admin::Stream& stream : response.list.streams()) {
       if (stream.state() != "up" || stream.not_member()) continue;
       processes[stream.node()].insert(stream.incarnation());
+      const auto peer = responses.find(stream.node());
+      if (peer == responses.end() || !peer->second.error.empty()) continue;
+      const admin::Stream* const back = admin::StreamTo(peer->second.list, node);
+      if (back == nullptr || back->state() != "up") return true;
     }
   }
   return absl::c_any_of(processes, [](const auto& entry) { return entry.second.size() > 1; });
@@ -237,7 +241,7 @@ bool IsComplete(const admin::Cluster& cluster, const Responses& responses) {
       if (other.votes() && other.stock() != admin::ListedMember::STOCK_UNUSED) return false;
     }
   }
-  return admin::IsCertain(cluster) && admin::AreVotersLinked(cluster) && !MixProcesses(responses);
+  return admin::IsCertain(cluster) && admin::AreVotersLinked(cluster) && !Disagree(responses);
 }
 
 std::string ClusterText(const admin::Cluster& cluster, const Responses& responses) {

@@ -151,6 +151,13 @@ TEST(ClusterTextTest, StatusFromBeforeARestartFailsOnlyTheStrictCheck) {
     EXPECT_TRUE(cluster.healthy());
     return IsComplete(cluster, all);
   };
+  admin::Stream* const drained = all[2].list.mutable_streams(1);
+  drained->set_state("idle");
+  drained->set_draining_there(true);
+  EXPECT_FALSE(is_complete());
+  drained->set_state("up");
+  drained->set_draining_there(false);
+  EXPECT_TRUE(is_complete());
   all[3].list.mutable_node()->set_incarnation(77);
   EXPECT_FALSE(is_complete());
   all[3] = {"10.0.0.3:7101", "Connection refused", {}};
