@@ -6,7 +6,6 @@
 
 #include <cstdint>
 #include <string>
-#include <type_traits>
 #include <vector>
 
 #include "absl/strings/numbers.h"
@@ -16,24 +15,11 @@
 #include "hawser/adapters/raft_network/raft_network.h"
 #include "hawser/transport/transport.h"
 
-// A derived class may add fields to the bytes of these functions, so those bytes never change.
+// A derived class may add fields to the bytes of these functions, so those bytes never change. They
+// lack the lists of a joint change. If your class does not add them, derive it from PlainFields.
 template <typename Message>
-class StructFields {
-  // A derived class can serve a struct whose snapshot has other names.
-  template <typename T, typename Metadata = decltype(T::snapshot.metadata)>
-  using IfJoint = std::enable_if_t<
-      hawser::raft_network_internal::kIsConfState<decltype(Metadata::conf_state)>,
-      std::void_t<decltype(T::snapshot.data), decltype(Metadata::index), decltype(Metadata::term)>>;
-
+class StructFields : public hawser::raft_network_internal::CommonFields<Message> {
  public:
-  static hawser::MessageView ViewOf(const Message& message,
-                                    std::vector<hawser::EntryView>* entries) {
-    return hawser::PlainFields<Message>::ViewOf(message, entries);
-  }
-  static Message CopyOf(const hawser::MessageView& view) {
-    return hawser::PlainFields<Message>::CopyOf(view);
-  }
-
   // Returns "INDEX;TERM;VOTER,...;LEARNER,...".
   static std::string SnapshotMetadata(const Message& message) {
     const std::vector<std::string> parts =
@@ -45,24 +31,6 @@ class StructFields {
   }
   static bool SetSnapshot(const std::string& text, const std::string& data, Message* message) {
     return hawser::PlainFields<Message>::SetSnapshot(text, data, message);
-  }
-
-  // Carries the lists of a joint change, for which the bytes above have no place.
-  template <typename T = Message, typename = IfJoint<T>>
-  static absl::Status GetFurther(const Message& message, hawser::MessageType type,
-                                 hawser::FurtherFields* further) {
-    if (type != hawser::MessageType::kSnap) return absl::OkStatus();
-    const std::string whole = hawser::PlainFields<Message>::SnapshotMetadata(message);
-    if (whole != SnapshotMetadata(message)) further->of_message = whole;
-    return absl::OkStatus();
-  }
-  template <typename T = Message, typename = IfJoint<T>>
-  static bool SetFurther(const hawser::FurtherFields& further, Message* message) {
-    Message whole{};
-    whole.snapshot.metadata = message->snapshot.metadata;
-    if (!SetSnapshot(further.of_message, "", &whole)) return false;
-    message->snapshot.metadata = whole.snapshot.metadata;
-    return true;
   }
 };
 

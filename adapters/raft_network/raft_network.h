@@ -97,8 +97,8 @@ class RaftNetwork : private RaftHandler {
     WarnOfTypeNumbers();
     if constexpr (Conversion::kMissesFurther) {
       warnings_.Write(
-          "only the fields of your ViewOf arrive, because your Fields has no public GetFurther and "
-          "SetFurther for these messages; see protobuf_fields.h");
+          "only the fields of your ViewOf and SnapshotMetadata arrive, because your Fields has no "
+          "public GetFurther and SetFurther for these messages; see protobuf_fields.h");
     }
     for (const NodeId node : removed) Remove(node, Cause::kRestored);
     for (const auto& [node, address] : addresses) {
@@ -130,7 +130,7 @@ class RaftNetwork : private RaftHandler {
     if constexpr (raft_network_internal::kIsConfState<ConfState>) {
       const auto lists = raft_network_internal::ConfigurationOf(conf_state);
       if (raft_network_internal::HasOtherFields(conf_state)) {
-        warnings_.Write("a ConfState has a field without etcd's name, so it removes no member");
+        warnings_.Repeat("ConfState", "a ConfState has an unknown field, so it removes no member");
       } else {
         RemoveDeparted(lists);
       }

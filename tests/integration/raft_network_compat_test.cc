@@ -139,14 +139,12 @@ TEST(RaftNetworkCompatTest, DerivedFieldsKeepTheirBytes) {
   }
 }
 
-TEST(RaftNetworkCompatTest, DerivedFieldsCarryTheListsOfAJointChange) {
+TEST(RaftNetworkCompatTest, OnlyDerivedFieldsAreToldThatFieldsCanBeMissing) {
   struct Derived : StructFields<Extended> {};
-  Today<Extended, Derived> one(OptionsOf(1));
-  Today<Extended, Derived> two(OptionsOf(2));
-  Connect(&one.network, 1, &two.network, 2);
-  const Extended arrived = Pass(&one, &two, SnapshotFor(2, {4, 5}));
-  EXPECT_EQ(arrived.snapshot.data, "state");
-  EXPECT_EQ(PlainFields<Extended>::SnapshotMetadata(arrived), "10;9;1,2;3;4,5;;0");
+  Today<Extended, Derived> derived(OptionsOf(1));
+  Today<Extended, StructFields<Extended>> whole(OptionsOf(2));
+  EXPECT_EQ(derived.LinesWith("only the fields of your ViewOf and SnapshotMetadata arrive"), 1);
+  EXPECT_EQ(whole.LinesWith("only the fields"), 0);
 }
 
 // The Fields of the copy stand for those that an application has written itself.

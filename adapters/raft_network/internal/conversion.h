@@ -91,7 +91,7 @@ struct Conversion {
                 "Fields needs both GetFurther and SetFurther, as protobuf_fields.h declares them");
 
   // True if nobody looks for further fields, because Message is a class with other names, or
-  // because Fields hides the functions of its base.
+  // because Fields hides the functions of its base or derives from the deprecated StructFields.
   static constexpr bool kMissesFurther =
       !kHasFurther && ((kIsProtobuf<Message> && !kHasKnownNames<Message>) ||
                        std::is_base_of_v<CommonFields<Message>, Fields>);
