@@ -53,13 +53,15 @@ bool SearchWorld::IsPossible(const SearchEvent& event) {
 void SearchWorld::Inject(const SearchEvent& event) {
   shared_.trace.Line("EVENT ", event.name, " after turn ", turn_);
   const EventKind kind = event.kind;
-  // A pinned link is used after one round trip. If that was slow, the watch of its card is patient.
+  // A new link can be used after one round trip. If that was slow, the watch of its card waits for
+  // three such round trips (docs/failover.md).
   const bool lengthens_round_trip =
-      kind == EventKind::kPause || kind == EventKind::kSlow || kind == EventKind::kLateRdma;
+      (kind == EventKind::kPause || kind == EventKind::kSlow || kind == EventKind::kLateRdma) &&
+      (setup_.pinned || (kind == EventKind::kLateRdma && !BothSendOn(LinkKind::kRdma)));
   if (kind == EventKind::kLeases) {
     promises_.ExcuseBackPressure(event.delay_ms * kMs);
   } else {
-    promises_.ExcuseDelay(event.delay_ms * kMs * (setup_.pinned && lengthens_round_trip ? 4 : 1));
+    promises_.ExcuseDelay(event.delay_ms * kMs * (lengthens_round_trip ? 4 : 1));
   }
   if (lacks_grpc_ && (IsNetworkFault(kind) || IsCommand(kind))) promises_.ExcuseLosses();
   if (setup_.link_policy == LinkPolicy::kRdma && EndsRdma(kind)) promises_.ExcuseLosses();
