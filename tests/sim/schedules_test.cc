@@ -20,6 +20,10 @@ TEST(SchedulesTest, FailureOfRdmaDuringASwitchLosesNothing) {
   ExpectSequencePasses("busy", {{"pin1"}, {"silent", 6}});
 }
 
+TEST(SchedulesTest, SilentCardIsLeftInTimeIfOnlyASwitchAwaitsItsResponse) {
+  ExpectSequencePasses("encrypted", {{"pin1", 40, 4}, {"pin2", 30}, {"mute1", 2}});
+}
+
 TEST(SchedulesTest, RenewalDuringAFallbackLosesNothing) {
   ExpectSequencePasses("plain", {{"error1"}, {"renew1", 3}});
 }
