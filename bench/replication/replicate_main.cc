@@ -435,6 +435,7 @@ int Replicate(const std::vector<std::string>& command) {
   run.set_error(std::string(status.message()));
   if (!run.summary().empty() || !run.left_out().empty()) {
     std::fputs((overview ? FormatOverview(run) : FormatTables(run)).c_str(), stdout);
+    if (run.summary().empty() && json.HasEarlierResult()) return PrintError(status.message());
     if (absl::Status s = json.Write(run); !s.ok()) return PrintError(s.message());
   }
   return status.ok() ? 0 : PrintError(status.message());

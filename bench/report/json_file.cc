@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cstdio>
 #include <cstdlib>
+#include <filesystem>
+#include <system_error>
 
 #include "absl/status/statusor.h"
 #include "absl/strings/match.h"
@@ -24,6 +26,11 @@ absl::Status JsonFile::Open(const std::string& path) {
   file_.open(path_, std::ios::app);
   if (file_) return absl::OkStatus();
   return absl::UnavailableError(absl::StrCat("--json: cannot write ", path_));
+}
+
+bool JsonFile::HasEarlierResult() const {
+  std::error_code error;
+  return std::filesystem::file_size(path_, error) > 0 && !error;
 }
 
 absl::Status JsonFile::Write(const google::protobuf::Message& results) {

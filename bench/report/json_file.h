@@ -25,6 +25,8 @@ class JsonFile {
   // Opens the file. Does nothing if `path` is empty.
   absl::Status Open(const std::string& path);
 
+  bool HasEarlierResult() const;
+
   // Writes the results and prints the path. Does nothing if no file is open.
   absl::Status Write(const google::protobuf::Message& results);
 

@@ -146,15 +146,20 @@ class CheckTest(unittest.TestCase):
         self.assertNotIn("\n2. ", report)
 
     def test_measurement_whose_responses_use_grpc_is_left_out(self) -> None:
-        command = Command(self, [CARD, "run", self.card, PROGRAM, "--contestants=hawser_rdma",
-                                 "--depth=1", "--entries=1000", "--rounds=1", "--json=run.json",
-                                 PATIENT], "grpc")
+        arguments = [CARD, "run", self.card, PROGRAM, "--contestants=hawser_rdma", "--depth=1",
+                     "--entries=1000", PATIENT]
+        command = Command(self, [*arguments, "--json=run.json", "--rounds=1"], "grpc")
         code, text = command.finish()
         self.assertEqual(code, 1, command.output)
         self.assertRegex(command.output, "Left out: 1 measurement of hawser_rdma.*back to gRPC")
         results = json.loads(text)
         self.assertEqual((len(results["measurements"]), len(results["left_out"])), (0, 1))
         self.assertIn("all measurements of a workload were left out", results["error"])
+        earlier = command.directory / "run.json"
+        again = Command(self, [*arguments, f"--json={earlier}", "--rounds=2"], "grpc")
+        self.assertEqual(again.finish()[0], 1, again.output)
+        self.assertIn("Left out: ", again.output)
+        self.assertEqual(earlier.read_text(encoding="utf-8"), text)
 
     def test_invalid_flags_are_refused_without_a_report(self) -> None:
         for flags, words in ((["--check=rehearsal"], "needs the emulated card"),
