@@ -88,6 +88,7 @@ absl::Status Lead(CheckPlan plan, const MachineFacts& own, Partner* partner, Che
   }
   plan.has_iwarp = own.iwarp() || other->iwarp();
   absl::Status status = CheckStream(plan, report);
+  if (status.ok()) status = partner->SwitchToFollowers();
   if (status.ok()) status = MeasureCommits(plan, report);
   if (status.ok()) return status;
   // The partner's processes end with it, which looks like a crash.

@@ -21,6 +21,8 @@ constexpr int kStartMs = 15 * 60'000;
 // Longer than any pause between two lines of progress.
 constexpr int kSilenceMs = 5 * 60'000;
 constexpr int kNoteMs = 10'000;
+// Well below kNoteMs, because the leading command may be waiting behind a test of the firewall.
+constexpr int kFirstNoteMs = 2'000;
 constexpr absl::Duration kConnectPause = absl::Milliseconds(200);
 
 absl::Status OtherHasNotStarted() {
@@ -34,8 +36,8 @@ absl::Status OtherHasEnded() {
   return NotReady("the command on the other machine has ended, or no longer responds");
 }
 
-absl::StatusOr<Note> ReceiveNote(ControlChannel* channel) {
-  const absl::StatusOr<std::string> message = channel->ReceiveWithin(kNoteMs);
+absl::StatusOr<Note> ReceiveNote(ControlChannel* channel, int timeout_ms = kNoteMs) {
+  const absl::StatusOr<std::string> message = channel->ReceiveWithin(timeout_ms);
   Note note;
   if (!message.ok() || !note.ParseFromString(*message)) return OtherHasEnded();
   return note;
@@ -47,7 +49,7 @@ absl::StatusOr<std::unique_ptr<ControlChannel>> AcceptLeader(int listener) {
     const absl::StatusOr<int> fd = AcceptTcp(listener);
     if (!fd.ok()) return NotReady(fd.status().message());
     auto channel = std::make_unique<ControlChannel>(*fd);
-    if (ReceiveNote(channel.get()).value_or(Note()).has_facts()) return channel;
+    if (ReceiveNote(channel.get(), kFirstNoteMs).value_or(Note()).has_facts()) return channel;
   }
   return OtherHasNotStarted();
 }
@@ -76,6 +78,12 @@ absl::StatusOr<MachineFacts> Partner::Connect(const std::string& host, const Mac
 absl::Status Partner::Ping() {
   Note note;
   note.set_ping(true);
+  return channel_ == nullptr ? absl::OkStatus() : Ask(note).status();
+}
+
+absl::Status Partner::SwitchToFollowers() {
+  Note note;
+  note.set_start_followers(true);
   return channel_ == nullptr ? absl::OkStatus() : Ask(note).status();
 }
 
@@ -113,13 +121,16 @@ absl::StatusOr<Outcome> ServeCheck(const std::string& host, const MachineFacts& 
   *facts.mutable_facts() = own;
   channel.Send(facts.SerializeAsString()).IgnoreError();
   std::array<pollfd, 2> polls = {{{*listener, POLLIN, 0}, {channel.fd(), POLLIN, 0}}};
-  for (int members = 0; poll(polls.data(), polls.size(), kSilenceMs) > 0;) {
-    if (polls[0].revents != 0) ServeMember(*listener, members++ == 0 ? kNodeName : "follower");
+  for (std::string member = kNodeName; poll(polls.data(), polls.size(), kSilenceMs) > 0;) {
+    if (polls[0].revents != 0) ServeMember(*listener, member);
     if (polls[1].revents == 0) continue;
     const absl::StatusOr<Note> note = ReceiveNote(&channel);
     if (!note.ok()) break;
     if (note->has_outcome()) return note->outcome();
-    if (note->ping()) channel.Send(facts.SerializeAsString()).IgnoreError();
+    if (note->start_followers()) member = "follower";
+    if (note->ping() || note->start_followers()) {
+      channel.Send(facts.SerializeAsString()).IgnoreError();
+    }
     print(note->progress());
   }
   return OtherHasEnded();

@@ -4,7 +4,8 @@
 // The connection between the two commands of a check.
 //
 // One command leads, and the other one, its partner, starts processes for it. The first connection
-// to the partner carries Notes, the second one controls its node, and each later one a follower.
+// to the partner carries Notes. Each later one controls a node, or after SwitchToFollowers() a
+// follower. They are not counted, because a test of the firewall can come between them.
 
 #include <memory>
 #include <string>
@@ -29,6 +30,8 @@ class Partner {
 
   // Returns NotReady() if the partner was connected, and has ended or does not respond.
   absl::Status Ping();
+  // Like Ping(), and lets the partner start followers from now on.
+  absl::Status SwitchToFollowers();
 
   // Let the partner print progress, and end. Do nothing without a connection.
   void Show(const std::string& text);

@@ -15,9 +15,13 @@ namespace {
 constexpr uint32_t kMaxBytes = 1 << 20;
 
 // Receives exactly `size` bytes.
-absl::Status ReceiveBytes(int fd, char* out, size_t size) {
+absl::Status ReceiveBytes(int fd, char* out, size_t size, int timeout_ms) {
   while (size > 0) {
-    const ssize_t received = recv(fd, out, size, MSG_WAITALL);
+    pollfd readable = {fd, POLLIN, 0};
+    if (timeout_ms >= 0 && poll(&readable, 1, timeout_ms) <= 0) {
+      return absl::DeadlineExceededError("the other process does not respond");
+    }
+    const ssize_t received = recv(fd, out, size, 0);
     if (received < 0 && errno == EINTR) continue;
     if (received < 0) return absl::ErrnoToStatus(errno, "control channel");
     if (received == 0) {
@@ -53,22 +57,18 @@ absl::Status ControlChannel::Send(absl::string_view message) {
   return absl::OkStatus();
 }
 
-absl::StatusOr<std::string> ControlChannel::Receive() {
+absl::StatusOr<std::string> ControlChannel::Receive() { return ReceiveWithin(-1); }
+
+absl::StatusOr<std::string> ControlChannel::ReceiveWithin(int timeout_ms) {
   uint32_t size;
-  absl::Status status = ReceiveBytes(fd_, reinterpret_cast<char*>(&size), sizeof(size));
+  absl::Status status = ReceiveBytes(fd_, reinterpret_cast<char*>(&size), sizeof(size), timeout_ms);
   if (!status.ok()) return status;
   if (size > kMaxBytes) {
     return absl::InvalidArgumentError("the control channel received an invalid message length");
   }
   std::string message(size, '\0');
-  if (status = ReceiveBytes(fd_, message.data(), size); !status.ok()) return status;
+  if (status = ReceiveBytes(fd_, message.data(), size, timeout_ms); !status.ok()) return status;
   return message;
-}
-
-absl::StatusOr<std::string> ControlChannel::ReceiveWithin(int timeout_ms) {
-  pollfd readable = {fd_, POLLIN, 0};
-  if (poll(&readable, 1, timeout_ms) > 0) return Receive();
-  return absl::DeadlineExceededError("the other process does not respond");
 }
 
 }  // namespace hawser::bench

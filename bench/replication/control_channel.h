@@ -31,7 +31,8 @@ class ControlChannel {
 
   // Blocks until a message arrives and returns it. Returns an error if the other end is closed.
   absl::StatusOr<std::string> Receive();
-  // Like Receive(), but returns an error if no message begins to arrive within `timeout_ms`.
+  // Like Receive(), but returns an error if no byte arrives for `timeout_ms`, also in the middle
+  // of a message. -1 means no limit.
   absl::StatusOr<std::string> ReceiveWithin(int timeout_ms);
 
   int fd() const { return fd_; }

@@ -94,14 +94,18 @@ class CheckTest(unittest.TestCase):
         first.read_until("Connection refused; trying again")
         self.start("127.0.0.4,127.0.0.1").read_until("All bytes were right")
 
-    def test_probe_of_the_port_does_not_end_the_waiting_command(self) -> None:
+    def test_probes_of_the_port_do_not_disturb_the_check(self) -> None:
         second = self.start("127.0.0.4,127.0.0.1")
         while second.process.poll() is None:
-            with socket.socket() as probe:
-                if probe.connect_ex(("127.0.0.4", 7400)) == 0:
-                    break
+            telnet = self.enterContext(socket.socket())
+            if telnet.connect_ex(("127.0.0.4", 7400)) == 0:
+                telnet.sendall(b"\r\n")
+                break
             time.sleep(0.05)
-        self.start("127.0.0.1,127.0.0.4")
+        self.start("127.0.0.1,127.0.0.4").read_until("Waiting for")
+        for _ in range(3):
+            time.sleep(0.1)  # These come between the leader's first connection and its second.
+            socket.create_connection(("127.0.0.4", 7400)).close()
         second.read_until("All bytes were right")
 
     def test_pauses_of_the_fabric_count_as_false_alarms(self) -> None:
