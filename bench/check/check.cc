@@ -9,6 +9,7 @@
 #include "absl/strings/str_replace.h"
 #include "bench/check/check_plan.h"
 #include "bench/check/check_report.h"
+#include "bench/check/checked_data.h"
 #include "bench/check/commit_times.h"
 #include "bench/check/machine_check.h"
 #include "bench/check/partner.h"
@@ -102,9 +103,10 @@ MachineFacts FactsOfCommand(const CheckFlags& flags, const std::string& version)
   MachineFacts facts;
   facts.set_description(
       absl::StrCat("Hawser ", version, commit == "unknown" ? "" : ", commit " + commit, "\n"));
-  facts.set_settings(absl::StrCat(version, " (protocol ", kProtocolVersion, ")",
-                                  HasEmulatedCard() ? " on the emulated card" : "", " --seconds=",
-                                  flags.seconds, " --options='", flags.options, "'"));
+  facts.set_settings(absl::StrCat(
+      version, " (protocol ", kProtocolVersion, ", data ", CheckedData(/*node=*/1).Hash(), ")",
+      HasEmulatedCard() ? " on the emulated card" : "", " --seconds=", flags.seconds,
+      " --options='", flags.options, "'"));
   return facts;
 }
 

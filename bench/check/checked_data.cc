@@ -29,6 +29,16 @@ absl::string_view CheckedData::Entry(uint64_t index, uint32_t size_bits) const {
   return Snapshot().substr(scattered % (kSnapshotBytes - size), size);
 }
 
+uint32_t CheckedData::Hash() const {
+  uint32_t hash = 0;
+  const auto add = [&hash](absl::string_view bytes) {
+    for (const char byte : bytes) hash = hash * 31 + static_cast<uint8_t>(byte);
+  };
+  add(Snapshot());
+  for (uint64_t i = 0; i < SizeCycle(kSizeBitsMax); ++i) add(Entry(i, kSizeBitsMax));
+  return hash;
+}
+
 std::string DifferenceOf(absl::string_view received, absl::string_view sent) {
   if (received == sent) return "";
   if (received.size() != sent.size()) {

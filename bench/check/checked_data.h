@@ -30,6 +30,9 @@ class CheckedData {
   absl::string_view Entry(uint64_t index, uint32_t size_bits) const;
   absl::string_view Snapshot() const { return bytes_; }
 
+  // Returns a hash of the snapshot and a cycle of entries. It does not depend on the machine.
+  uint32_t Hash() const;
+
  private:
   std::string bytes_;
 };

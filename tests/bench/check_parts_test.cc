@@ -37,6 +37,11 @@ TEST(CheckedDataTest, EntryOfAnotherNodeOrCycleIsADifference) {
   EXPECT_EQ(DifferenceOf("ab", "abc"), "has 2 bytes instead of 3");
 }
 
+TEST(CheckedDataTest, OnlyTheSameDataHasTheSameHash) {
+  EXPECT_EQ(CheckedData(1).Hash(), CheckedData(1).Hash());
+  EXPECT_NE(CheckedData(1).Hash(), CheckedData(2).Hash());
+}
+
 TEST(CheckReportTest, AddressesAreRemovedAndOtherNumbersStay) {
   EXPECT_EQ(WithoutAddresses("from 10.0.0.1:7001 to [fd77::2]:80, via 10.0.0.0/24 or ::1."),
             "from ADDRESS:7001 to [ADDRESS]:80, via ADDRESS/24 or ADDRESS.");

@@ -86,7 +86,8 @@ class CheckTest(unittest.TestCase):
         for command in (self.start("127.0.0.1,127.0.0.4"),
                         self.start("127.0.0.4,127.0.0.1", "--options=rdma_traffic_class=106")):
             report = self.expect(command, NOT_READY, "the same version and flags")
-            self.assertRegex(report, "Machine 2: .*--options='rdma_traffic_class=106'")
+            self.assertRegex(report,
+                             r"Machine 2: .*, data \d+\).*--options='rdma_traffic_class=106'")
             self.assertRegex(report, r"Machine 2:\n +Hawser \d")
 
     def test_leading_command_says_why_it_waits(self) -> None:
