@@ -23,13 +23,14 @@ constexpr int kSilenceMs = 5 * 60'000;
 constexpr int kNoteMs = 10'000;
 // Well below kNoteMs, because the leading command may be waiting behind a test of the firewall.
 constexpr int kFirstNoteMs = 2'000;
+// Longer than the 3 s after which the kernel reports a missing host.
+constexpr int kConnectSeconds = 4;
 constexpr absl::Duration kConnectPause = absl::Milliseconds(200);
 
-absl::Status OtherHasNotStarted() {
-  return NotReady(
-      absl::StrCat("the command on the other machine was not reached\nTo solve this: "
-                   "start it, and let the firewall pass TCP port ",
-                   kServePort));
+absl::Status OtherHasNotStarted(absl::string_view why) {
+  return NotReady(absl::StrCat("the command on the other machine was not reached: ", why,
+                               "\nTo solve this: start it, and let the firewall pass TCP port ",
+                               kServePort));
 }
 
 absl::Status OtherHasEnded() {
@@ -51,7 +52,7 @@ absl::StatusOr<std::unique_ptr<ControlChannel>> AcceptLeader(int listener) {
     auto channel = std::make_unique<ControlChannel>(*fd);
     if (ReceiveNote(channel.get(), kFirstNoteMs).value_or(Note()).has_facts()) return channel;
   }
-  return OtherHasNotStarted();
+  return OtherHasNotStarted("it has not connected");
 }
 
 }  // namespace
@@ -61,12 +62,12 @@ absl::StatusOr<MachineFacts> Partner::Connect(const std::string& host, const Mac
   const int64_t deadline_ns = NowNs() + int64_t{kStartMs} * 1'000'000;
   absl::StatusOr<int> fd;
   absl::Status shown;
-  while (fd = ConnectTcp(HostPort(host, kServePort)), !fd.ok()) {
+  while (fd = ConnectTcp(HostPort(host, kServePort), kConnectSeconds), !fd.ok()) {
     // The error tells a firewall from a command that has not started.
     if (std::exchange(shown, fd.status()) != fd.status()) {
       report->Show(absl::StrCat(shown.message(), "; trying again"));
     }
-    if (NowNs() > deadline_ns) return OtherHasNotStarted();
+    if (NowNs() > deadline_ns) return OtherHasNotStarted(shown.message());
     absl::SleepFor(kConnectPause);
   }
   channel_ = std::make_unique<ControlChannel>(*fd);

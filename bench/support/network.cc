@@ -112,6 +112,12 @@ absl::Status CloseWithError(int fd, const std::string& what) {
   return status;
 }
 
+// The limit also applies to connect(). 0 removes it.
+bool SetSendTimeout(int fd, int seconds) {
+  const timeval limit = {seconds, 0};
+  return setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit)) == 0;
+}
+
 absl::StatusOr<int> WithoutDelay(int fd) {
   const int on = 1;
   if (setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)) == 0) return fd;
@@ -124,12 +130,14 @@ std::string HostPort(absl::string_view host, int port) {
   return Address{std::string(host), static_cast<uint16_t>(port)}.ToString();
 }
 
-absl::StatusOr<int> ConnectTcp(const std::string& address) {
+absl::StatusOr<int> ConnectTcp(const std::string& address, int timeout_s) {
   const absl::StatusOr<SocketAddress> parsed = ParseSocketAddress(address);
   if (!parsed.ok()) return parsed.status();
   const int fd = socket(parsed->get()->sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
   if (fd < 0) return absl::ErrnoToStatus(errno, "socket");
-  if (connect(fd, parsed->get(), sizeof(parsed->storage)) != 0) {
+  if (!SetSendTimeout(fd, timeout_s) || connect(fd, parsed->get(), sizeof(parsed->storage)) != 0 ||
+      !SetSendTimeout(fd, 0)) {
+    if (errno == EINPROGRESS) errno = ETIMEDOUT;
     return CloseWithError(fd, "cannot connect to " + address);
   }
   return WithoutDelay(fd);

@@ -16,8 +16,8 @@ namespace hawser::bench {
 std::string HostPort(absl::string_view host, int port);
 
 // Return sockets with TCP_NODELAY. They are in blocking mode. `address` is an IP address and a port
-// ("127.0.0.1:7001").
-absl::StatusOr<int> ConnectTcp(const std::string& address);
+// ("127.0.0.1:7001"). With a `timeout_s` of 0, the kernel decides when connecting has failed.
+absl::StatusOr<int> ConnectTcp(const std::string& address, int timeout_s = 0);
 absl::StatusOr<int> AcceptTcp(int listener);
 
 // Returns a listening socket. The kernel chooses the port if that of `address` is 0.
