@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <fstream>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "bench/check/check_plan.h"
@@ -60,6 +61,22 @@ absl::StatusOr<std::vector<std::string>> ParseCheckHosts(const std::vector<std::
   return hosts;
 }
 
+// Refuses the options that the check sets itself, and those whose values must stay out of its
+// report.
+absl::Status CheckOptionNames(const Workload& workload) {
+  for (const std::string& option : workload.options()) {
+    const std::string name = option.substr(0, option.find('='));
+    for (const char* part : {"address", "_file", "_directory", "tls_identities", "rdma_retry_ms",
+                             "rdma_quarantine_ms"}) {
+      if (!absl::StrContains(name, part)) continue;
+      return absl::InvalidArgumentError(absl::StrCat(
+          "--options: leave out ", name,
+          "; --check chooses its own addresses, files and delays of the return to RDMA"));
+    }
+  }
+  return absl::OkStatus();
+}
+
 absl::StatusOr<CheckPlan> PlanCheck(const CheckFlags& flags) {
   CheckPlan plan;
   const absl::StatusOr<std::vector<std::string>> hosts = ParseCheckHosts(flags.check);
@@ -71,6 +88,7 @@ absl::StatusOr<CheckPlan> PlanCheck(const CheckFlags& flags) {
   }
   plan.seconds = flags.seconds;
   if (absl::Status s = ParseNodeOptions(flags.options, &plan.workload); !s.ok()) return s;
+  if (absl::Status s = CheckOptionNames(plan.workload); !s.ok()) return s;
   plan.workload.set_emulated(HasEmulatedCard());
   return plan;
 }

@@ -181,6 +181,14 @@ class CheckTest(unittest.TestCase):
                 self.assertEqual(command.finish(), (1, ""))
                 self.assertIn(words, command.output)
 
+    def test_options_with_private_or_fixed_values_are_refused(self) -> None:
+        for name in ("listen_address", "advertised_addresses", "tls_key_file", "record_directory",
+                     "rdma_retry_ms_min"):
+            with self.subTest(name):
+                command = self.start("rehearsal", f"--options={name}=200")
+                self.assertEqual(command.finish(), (1, ""))
+                self.assertIn(f"leave out {name};", command.output)
+
 
 if __name__ == "__main__":
     unittest.main()
