@@ -143,6 +143,8 @@ def read(path):
         results = json.load(file)
     if results.get("error"):
         raise MeasurementError(f"{path} is the result of a failed run: {results['error']}")
+    if "measurements" not in results:
+        raise MeasurementError(f"{path} is not a result of hawser-bench")
     if left_out := results.get("left_out"):
         print(f"{path}: measurements that were left out: {len(left_out)}; "
               f"{left_out[-1]['left_out_because']}", file=sys.stderr)

@@ -145,6 +145,14 @@ class ProgramTest(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertIn("b.json: measurements that were left out: 1; a cut", done.stderr)
 
+    def test_result_of_another_benchmark_is_refused(self) -> None:
+        path = os.path.join(self.directory, "other.json")
+        with open(path, "w", encoding="utf-8") as file:
+            json.dump({"benchmark": "rdma_compare", "left_out": ["round 1: a cut"]}, file)
+        done = self.compare(path, path)
+        self.assertEqual(done.returncode, 2, done.stderr)
+        self.assertIn("other.json is not a result of hawser-bench", done.stderr)
+
     def test_equal_builds_exit_with_0(self):
         done = self.compare(self.build("a", {CPU: 10}), self.build("b", {CPU: 10}))
         self.assertEqual(done.returncode, 0, done.stderr)
