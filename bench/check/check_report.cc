@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 
@@ -14,10 +15,24 @@ constexpr char kAddressCharacters[] = "0123456789abcdefABCDEF.:";
 // udev can name a device after its MAC address or its GUID, as in enx0002c9a1b2c3.
 constexpr size_t kMacDigits = 12;
 
-// Returns the length of the longest address with which `text` begins, or 0.
-size_t AddressLength(absl::string_view text) {
-  const size_t digits = text.substr(0, text.find_first_not_of("0123456789abcdef")).size();
-  if (digits >= kMacDigits) return digits;
+// Returns the length of the MAC address or GUID with which `text` begins, or 0. Colons or hyphens
+// can separate its digits.
+size_t HardwareAddressLength(absl::string_view text) {
+  size_t digits = 0;
+  size_t length = 0;
+  for (size_t i = 0; i < text.size(); ++i) {
+    if (absl::ascii_isxdigit(text[i])) {
+      ++digits;
+      length = i + 1;
+    } else if (digits == 0 || (text[i] != ':' && text[i] != '-')) {
+      break;
+    }
+  }
+  return digits >= kMacDigits ? length : 0;
+}
+
+// Returns the length of the longest IP address with which `text` begins, or 0.
+size_t IpAddressLength(absl::string_view text) {
   std::string word(text.substr(0, text.find_first_not_of(kAddressCharacters)));
   for (in6_addr bytes; word.size() > 2; word.pop_back()) {
     if (inet_pton(AF_INET, word.c_str(), &bytes) == 1) return word.size();
@@ -31,7 +46,7 @@ size_t AddressLength(absl::string_view text) {
 std::string WithoutAddresses(absl::string_view text) {
   std::string result;
   while (!text.empty()) {
-    const size_t length = AddressLength(text);
+    const size_t length = std::max(HardwareAddressLength(text), IpAddressLength(text));
     absl::StrAppend(&result, length > 0 ? "ADDRESS" : text.substr(0, 1));
     text.remove_prefix(std::max<size_t>(length, 1));
   }

@@ -47,6 +47,9 @@ TEST(CheckReportTest, AddressesAreRemovedAndOtherNumbersStay) {
             "from ADDRESS:7001 to [ADDRESS]:80, via ADDRESS/24 or ADDRESS.");
   EXPECT_EQ(WithoutAddresses("rocex0002c90300a1b2c3 port 1 is DOWN: ip link set enx0002c9a1b2c3"),
             "rocexADDRESS port 1 is DOWN: ip link set enxADDRESS");
+  EXPECT_EQ(WithoutAddresses("00:02:c9:a1:b2:c3: 0002:c903:00a1:b2c3, 00-02-C9-A1-B2-C3"),
+            "ADDRESS: ADDRESS, ADDRESS");
+  EXPECT_EQ(WithoutAddresses("2027-01-04T19:37:37Z"), "2027-01-04T19:37:37Z");
   EXPECT_EQ(WithoutAddresses("failed: 0.3.4 took 1.5 ms"), "failed: 0.3.4 took 1.5 ms");
 }
 
