@@ -119,6 +119,7 @@ class PathExamination {
       Choice();
       Receiver();
     }
+    if (stream_.lacks_grpc()) Add(kBad, "RDMA works, but gRPC does not", TcpAdvice());
     // With one path, rdma_text contains the failure.
     if (stream_.rdma_paths_size() > 1) Paths();
     for (const admin::Link& link : stream_.links()) {
@@ -135,18 +136,20 @@ class PathExamination {
     finding->set_advice(advice);
   }
 
+  // Returns how to find out whether TCP reaches the peer.
+  std::string TcpAdvice() const {
+    if (stream_.addresses().empty()) return "add an address of the peer";
+    const std::string address = admin::HostPortOf(stream_.addresses(0));
+    const size_t colon = address.rfind(':');
+    return absl::StrCat("nc -vz ", address.substr(0, colon), " ", address.substr(colon + 1),
+                        "    # on the machine of node ", admin::NameOf(node_.node()));
+  }
+
   void NotConnected() {
-    std::string advice = "add an address of the peer";
-    if (!stream_.addresses().empty()) {
-      const std::string address = admin::HostPortOf(stream_.addresses(0));
-      const size_t colon = address.rfind(':');
-      advice = absl::StrCat("nc -vz ", address.substr(0, colon), " ", address.substr(colon + 1),
-                            "    # on the machine of node ", admin::NameOf(node_.node()));
-    }
     Add(kBad,
         absl::StrCat("there is no connection: ", stream_.state_reason(), ": ",
                      stream_.state_text()),
-        advice);
+        TcpAdvice());
   }
 
   void Choice() {

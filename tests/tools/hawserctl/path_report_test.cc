@@ -120,6 +120,13 @@ TEST(PathReportTest, MissingConnectionIsExplained) {
   EXPECT_THAT(Explain(node), HasSubstr("not connected"));
 }
 
+TEST(PathReportTest, DeadGrpcLinkIsBadAlthoughRdmaWorks) {
+  admin::Diagnosis node = Healthy(1, 2);
+  node.mutable_stream()->set_lacks_grpc(true);
+  ExpectFinding(node, "  bad   node 1 to node 2: RDMA works, but gRPC does not\n",
+                "nc -vz 10.0.0.2 7001    # on the machine of node 1\n");
+}
+
 TEST(PathReportTest, FailedRdmaPathIsNotedIfThereAreOthers) {
   admin::Diagnosis node = Healthy(1, 2);
   admin::RdmaPath* const path = node.mutable_stream()->add_rdma_paths();
