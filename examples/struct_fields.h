@@ -27,7 +27,7 @@ class StructFields : public hawser::raft_network_internal::CommonFields<Message>
     return absl::StrJoin(parts.begin(), parts.begin() + 4, ";");
   }
   static absl::string_view SnapshotData(const Message& message) {
-    return hawser::PlainFields<Message>::SnapshotData(message);
+    return hawser::raft_network_internal::ViewOfBytes(message.snapshot.data);
   }
   static bool SetSnapshot(const std::string& text, const std::string& data, Message* message) {
     return hawser::PlainFields<Message>::SetSnapshot(text, data, message);

@@ -69,6 +69,16 @@ using Today = RecorderOf<RaftNetwork<Message, Fields>, Message>;
 template <typename Message, typename Fields>
 using Copy = RecorderOf<version_0_3_4::RaftNetwork<Message, Fields>, Message>;
 
+// A class that converts other metadata itself can inherit SnapshotData.
+struct WithOtherMetadata {
+  struct {
+    std::string data, metadata;
+  } snapshot;
+};
+[[maybe_unused]] absl::string_view DataOf(const WithOtherMetadata& message) {
+  return StructFields<WithOtherMetadata>::SnapshotData(message);
+}
+
 // Returns what `to` gets for `message`.
 template <typename From, typename To, typename Message>
 Message Pass(From* from, To* to, const Message& message) {

@@ -19,6 +19,15 @@ Type TypeOf(const T& part) {
   return static_cast<Type>(std::min<uint64_t>(number, UINT8_MAX));
 }
 
+// Is no member of CommonFields, where it would hide an application's function of this name.
+template <typename Entry>
+void CopyEntry(const EntryView& view, Entry* entry) {
+  SetNumber<field::term>(entry, view.term);
+  SetNumber<field::index>(entry, view.index);
+  SetNumber<TypeField<Entry>>(entry, static_cast<uint64_t>(view.type));
+  SetBytes<field::data>(entry, view.data);
+}
+
 // Converts the fields that each port of etcd-raft has.
 template <typename Message>
 struct CommonFields {
@@ -63,22 +72,15 @@ struct CommonFields {
     if (!view.context.empty()) SetBytes<field::context>(&message, view.context);
     if constexpr (kIsProtobuf<Message>) {
       message.mutable_entries()->Reserve(static_cast<int>(view.entries.size()));
-      for (const EntryView& each : view.entries) CopyEntry(each, message.add_entries());
+      for (const EntryView& each : view.entries) {
+        raft_network_internal::CopyEntry(each, message.add_entries());
+      }
     } else {
       message.entries.resize(view.entries.size());
       const EntryView* each = view.entries.data();
-      for (auto& entry : message.entries) CopyEntry(*each++, &entry);
+      for (auto& entry : message.entries) raft_network_internal::CopyEntry(*each++, &entry);
     }
     return message;
-  }
-
- private:
-  template <typename Entry>
-  static void CopyEntry(const EntryView& view, Entry* entry) {
-    SetNumber<field::term>(entry, view.term);
-    SetNumber<field::index>(entry, view.index);
-    SetNumber<TypeField<Entry>>(entry, static_cast<uint64_t>(view.type));
-    SetBytes<field::data>(entry, view.data);
   }
 };
 
