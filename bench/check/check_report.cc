@@ -78,7 +78,7 @@ void CheckReport::Append(const std::string& text) {
 
 Outcome CheckReport::Finish(const absl::Status& status) const {
   Outcome outcome;
-  std::string verdict = "PASSED: Hawser works on this fabric.";
+  std::string verdict = is_rehearsal_ ? "PASSED" : "PASSED: Hawser works on this fabric.";
   if (absl::IsFailedPrecondition(status)) {
     outcome.set_exit_code(kExitNotReady);
     verdict = absl::StrCat("NOT READY: ", status.message());

@@ -66,8 +66,9 @@ absl::Status ProblemOf(const ctl::Report& doctor) {
         finding.text, finding.command.empty() ? "" : "\nTo solve this: ", finding.command));
   }
   return NotReady(
-      "this machine has no RDMA device\nTo rehearse on the emulated card: hawser-card run "
-      "DIRECTORY hawser-bench --check=rehearsal, or tools/benchmark --check=rehearsal");
+      "this machine has no RDMA device\nIf it has a card, load its RDMA driver (such as mlx5_ib), "
+      "until `rdma link` lists it.\nTo rehearse without a card: tools/benchmark --check=rehearsal, "
+      "or hawser-card run NEW_DIRECTORY hawser-bench --check=rehearsal");
 }
 
 // Returns the port that has the address `host`, if RDMA can work there.

@@ -84,7 +84,7 @@ class StreamChecks {
                                   " ", nodes_.state(1).snapshot_error()));
       }
       report_.Add(absl::StrCat("Each node has received ", request.traffic().entries(),
-                               " entries of 0 bytes to 1 MiB, and a snapshot of ",
+                               " entries with sizes from 0 to 1 MiB, and a snapshot of ",
                                kSnapshotBytes >> 20, " MiB. All bytes were right."));
       return absl::OkStatus();
     }
@@ -98,9 +98,10 @@ class StreamChecks {
     for (int cut = 0; cut < kCuts && status.ok(); ++cut) status = CutOnce(/*node=*/cut % 2);
     if (!status.ok()) return status;
     report_.Add(absl::StrCat("Pause of the messages: ", MedianAndMaximum(pauses_ms_), "."));
-    report_.Add(absl::StrCat(
-        "Return to RDMA, with delays limited to 0.1 s: ", MedianAndMaximum(returns_ms_), "."));
-    for (const auto& [cause, count] : causes_) report_.Add(absl::StrCat(count, " x ", cause));
+    report_.Add(absl::StrCat("Return to RDMA, with at most 0.1 s between attempts: ",
+                             MedianAndMaximum(returns_ms_), "."));
+    report_.Add("How the nodes have noticed the cuts:");
+    for (const auto& [cause, count] : causes_) report_.Add(absl::StrCat("  ", count, " x ", cause));
     status = StopTraffic();
     report_.Add(absl::StrCat("Messages reported as lost: ", nodes_.lost() - lost, "."));
     return status;
@@ -166,9 +167,10 @@ class StreamChecks {
     if (status.ok()) status = nodes_.Watch(absl::Seconds(plan_.seconds));
     if (status.ok()) status = StopTraffic();
     if (!status.ok()) return status;
-    report_.Add(absl::StrFormat("%s: %d in %g s, with %.1f MB in both directions together.", name,
-                                nodes_.departures() - departures, plan_.seconds,
-                                static_cast<double>(ReceivedBytes() - bytes) / 1e6));
+    report_.Add(absl::StrFormat(
+        "%s: %d needless fallbacks in %g s, with %.1f MB in both directions together.", name,
+        nodes_.departures() - departures, plan_.seconds,
+        static_cast<double>(ReceivedBytes() - bytes) / 1e6));
     return absl::OkStatus();
   }
 
