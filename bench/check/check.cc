@@ -66,12 +66,12 @@ absl::StatusOr<std::vector<std::string>> ParseCheckHosts(const std::vector<std::
 absl::Status CheckOptionNames(const Workload& workload) {
   for (const std::string& option : workload.options()) {
     const std::string name = option.substr(0, option.find('='));
-    for (const char* part : {"address", "_file", "_directory", "name", "cluster_id",
+    for (const char* part : {"address", "_file", "_directory", "node_id", "cluster_id",
                              "tls_identities", "rdma_retry_ms", "rdma_quarantine_ms"}) {
       if (!absl::StrContains(name, part)) continue;
       return absl::InvalidArgumentError(absl::StrCat(
           "--options: leave out ", name,
-          "; --check chooses its own names, addresses, files and delays of the return to RDMA"));
+          "; --check chooses its own ids, addresses, files and delays of the return to RDMA"));
     }
   }
   return absl::OkStatus();

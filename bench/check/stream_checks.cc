@@ -100,7 +100,7 @@ class StreamChecks {
     report_.Add(absl::StrCat("Pause of the messages: ", MedianAndMaximum(pauses_ms_), "."));
     report_.Add(absl::StrCat("Return to RDMA, with at most 0.1 s between attempts: ",
                              MedianAndMaximum(returns_ms_), "."));
-    report_.Add("How the nodes have noticed the cuts:");
+    report_.Add("How machine 1 has learned of the cuts:");
     for (const auto& [cause, count] : causes_) report_.Add(absl::StrCat("  ", count, " x ", cause));
     status = StopTraffic();
     report_.Add(absl::StrCat("Messages reported as lost: ", nodes_.lost() - lost, "."));

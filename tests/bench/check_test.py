@@ -183,7 +183,7 @@ class CheckTest(unittest.TestCase):
 
     def test_options_with_private_or_fixed_values_are_refused(self) -> None:
         for name in ("listen_address", "advertised_addresses", "tls_key_file", "record_directory",
-                     "rdma_retry_ms_min", "name", "cluster_id"):
+                     "rdma_retry_ms_min", "node_id", "cluster_id"):
             with self.subTest(name):
                 command = self.start("rehearsal", f"--options={name}=200")
                 self.assertEqual(command.finish(), (1, ""))
