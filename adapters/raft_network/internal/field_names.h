@@ -29,34 +29,39 @@ auto ViewOfBytes(const Bytes& bytes)
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
 
+// A reference to a bit-field would refer to a temporary copy.
+template <typename T>
+using ValueOrReference = std::conditional_t<std::is_scalar_v<T>, T, const T&>;
+
 // Defines the struct `name`, whose functions access the field of that name. IsSet exists only for
 // protobuf fields that are serialized even if they are 0.
-#define HAWSER_FIELD_NAME(name)                                                     \
-  struct name {                                                                     \
-    template <typename T>                                                           \
-    static auto Get(const T& part) -> decltype(part.name()) {                       \
-      return part.name();                                                           \
-    }                                                                               \
-    template <typename T>                                                           \
-    static auto Get(const T& part) -> decltype((part.name)) {                       \
-      return part.name;                                                             \
-    }                                                                               \
-    template <typename T, typename Value>                                           \
-    static auto Set(T* part, Value&& value) -> decltype(void(part->name())) {       \
-      part->set_##name(std::forward<Value>(value));                                 \
-    }                                                                               \
-    template <typename T, typename Value>                                           \
-    static auto Set(T* part, Value&& value) -> decltype(void(sizeof(part->name))) { \
-      part->name = std::forward<Value>(value);                                      \
-    }                                                                               \
-    template <typename T>                                                           \
-    static auto Clear(T* part) -> decltype(part->clear_##name()) {                  \
-      part->clear_##name();                                                         \
-    }                                                                               \
-    template <typename T>                                                           \
-    static auto IsSet(const T& part) -> decltype(part.has_##name()) {               \
-      return part.has_##name();                                                     \
-    }                                                                               \
+#define HAWSER_FIELD_NAME(name)                                               \
+  struct name {                                                               \
+    template <typename T>                                                     \
+    static auto Get(const T& part) -> decltype(part.name()) {                 \
+      return part.name();                                                     \
+    }                                                                         \
+    template <typename T>                                                     \
+    static auto Get(const T& part) -> ValueOrReference<decltype(part.name)> { \
+      return part.name;                                                       \
+    }                                                                         \
+    template <typename T, typename Value>                                     \
+    static auto Set(T* part, Value&& value) -> decltype(void(part->name())) { \
+      part->set_##name(std::forward<Value>(value));                           \
+    }                                                                         \
+    template <typename T, typename Value>                                     \
+    static auto Set(T* part, Value&& value)                                   \
+        -> decltype(void(part->name = std::forward<Value>(value))) {          \
+      part->name = std::forward<Value>(value);                                \
+    }                                                                         \
+    template <typename T>                                                     \
+    static auto Clear(T* part) -> decltype(part->clear_##name()) {            \
+      part->clear_##name();                                                   \
+    }                                                                         \
+    template <typename T>                                                     \
+    static auto IsSet(const T& part) -> decltype(part.has_##name()) {         \
+      return part.has_##name();                                               \
+    }                                                                         \
   }
 
 // Is a struct instead of a namespace, so that a class can give it a short name.

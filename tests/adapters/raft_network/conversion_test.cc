@@ -203,6 +203,17 @@ TEST(ProtobufFieldsTest, StructThatHidesItsBaseMissesFurtherFields) {
   EXPECT_TRUE((Conversion<ports::Message, HidingFields>::kMissesFurther));
 }
 
+TEST(FieldNamesTest, BitFieldsAreReadAndWritten) {
+  struct {
+    unsigned type : 7;
+    bool reject : 1;
+  } message = {};
+  SetNumber<field::type>(&message, 100);
+  SetNumber<field::reject>(&message, 1);
+  EXPECT_EQ(field::type::Get(message), 100u);
+  EXPECT_TRUE(field::reject::Get(message));
+}
+
 TEST(ConfStateTest, ListWithAnotherNameIsNoticedIfItHasIds) {
   ports::ConfState state;
   state.add_voters(1);
