@@ -19,7 +19,7 @@ Type TypeOf(const T& part) {
   return static_cast<Type>(std::min<uint64_t>(number, UINT8_MAX));
 }
 
-// Is no member of CommonFields, where it would hide an application's function of this name.
+// As a member of CommonFields, this would hide an application's function of the same name.
 template <typename Entry>
 void CopyEntry(const EntryView& view, Entry* entry) {
   SetNumber<field::term>(entry, view.term);
