@@ -32,7 +32,8 @@ def check_programs(test: unittest.TestCase, prefix: str) -> None:
         test.assertIn("| hawser_rdma (emulated) |", table)
         page = installed.run([f"{prefix}/share/hawser/bench/report.py", "--html=/dev/stdout",
                               "run.json"], cwd=directory)
-        test.assertRegex(page, r"Hawser \d+\.\d.*The emulated card")
+        test.assertRegex(page, r"Hawser \d+\.\d")
+        test.assertIn("The emulated card", page)
         dump = "".join(installed.run([f"{prefix}/bin/hawser-streamdump", path])
                        for path in glob.glob(f"{directory}/**/*.sent", recursive=True))
     messages = map(json.loads, dump.splitlines())
