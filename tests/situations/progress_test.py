@@ -228,7 +228,10 @@ class ExcusesTest(unittest.TestCase):
         panic = (b'{"msg":"failed to save snapshot","error":"write 1.snap: file too large"}\n'
                  b"panic: failed to save snapshot\n\ngoroutine 1\n")
         other_cause = panic.replace(b"file too large", b"too many open files")
+        recovered = panic.replace(b"\n\n", b" [recovered]\n\tpanic: execute job failed\n\n")
         for log, may_fail, is_crash in ((panic, True, False), (panic, False, True),
+                                        (recovered, True, False), (recovered, False, True),
+                                        (recovered.replace(b"execute", b"other"), True, True),
                                         (panic + b"{}\n", True, False), (other_cause, True, True),
                                         (panic + other_cause, True, True),
                                         (panic + b"\tpanic: nil map\n", True, True),

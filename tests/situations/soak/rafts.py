@@ -10,7 +10,7 @@ follows:
   clients pause after each second, because continuous writes can prevent commits.
 - C-Raft: the soak makes no allowance for a server that cannot start again, or needs minutes to
   catch up.
-- etcd 3.4: the soak accepts the panic of a member with a failing disk that cannot write its own
+- etcd: the soak accepts the panic of a member with a failing disk that cannot write its own
   snapshot. It treats a new leader's slow start like any other stall.
 - etcd: clusters that migrate run etcd 3.7, which the soak downloads as a Go module, because a
   former leader of 3.4 can stay behind over the stock transport. The others run Debian's etcd.

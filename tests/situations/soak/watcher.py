@@ -23,6 +23,8 @@ PANIC_EXIT_CODE = 2
 SNAPSHOT_ERROR = re.compile(rb'"msg":"failed to save snapshot","error":"[^"]*'
                             rb'(?:no space left on device|file too large)"')
 DISK_PANIC = b"panic: failed to save snapshot"
+# The scheduler of etcd 3.7 recovers from that panic, and raises one of its own.
+DISK_CRASHES = ([DISK_PANIC], [DISK_PANIC + b" [recovered]", b"\tpanic: execute job failed"])
 CRASH = re.compile(rb"^(?:\t?panic: |fatal error: |SIG[A-Z]+: ).*", re.MULTILINE)
 START = b'"msg":"starting an etcd server"'
 # A failure that can be excused must not hide a later one of these types.
@@ -32,7 +34,7 @@ GRAVER = {Stalled: (Crashed, Broken), Crashed: (Broken,)}
 def _last_panic_is_of_disk(member: Member) -> bool:
     """True if DISK_PANIC is the only crash since a SNAPSHOT_ERROR of the last process."""
     *earlier, rest = SNAPSHOT_ERROR.split(member.log.read_bytes())
-    return bool(earlier) and START not in rest and CRASH.findall(rest) == [DISK_PANIC]
+    return bool(earlier) and START not in rest and CRASH.findall(rest) in DISK_CRASHES
 
 
 class Watcher:
