@@ -9,7 +9,7 @@ follows:
 - C-Raft 0.15: each cluster gets either snapshots or changes of members. On an emulated path, the
   clients pause after each second, because continuous writes can prevent commits.
 - C-Raft: the soak makes no allowance for a server that cannot start again, or needs minutes to
-  catch up.
+  catch up. On a long path, it reports an outage if all followers have conflicting entries.
 - etcd: the soak accepts the panic of a member with a failing disk that cannot write its own
   snapshot. It treats a new leader's slow start like any other stall.
 - etcd: clusters that migrate run etcd 3.7, which the soak downloads as a Go module, because a
