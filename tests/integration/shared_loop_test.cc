@@ -14,6 +14,7 @@
 #include <functional>
 #include <list>
 #include <memory>
+#include <stdexcept>
 #include <string>
 #include <thread>
 #include <utility>
@@ -68,7 +69,7 @@ class SharedLoopTest : public ThreadsTest {
     ASSERT_TRUE(raft_b_.WaitFor([](const Recorded& seen) { return !seen.up.empty(); }));
   }
   void TearDown() override {
-    a_->Stop(absl::ZeroDuration());
+    if (a_ != nullptr) a_->Stop(absl::ZeroDuration());
     b_->Stop(absl::ZeroDuration());
   }
 
@@ -419,11 +420,45 @@ TEST_F(SharedLoopTest, StopSendsWhatThePollerHasLeft) {
   EXPECT_EQ(LedgerOfA().acknowledged.messages, LedgerOfA().accepted.messages);
 }
 
+TEST_F(SharedLoopTest, CallbackInsideTheDestructorCanCallWake) {
+  TakeLoop();
+  bool has_ended = false;
+  a_->CallAppend(2, 0, TestAppend(1).view(), {}, absl::InfiniteFuture(),
+                 [&has_ended, transport = a_.get()](const CallResult&) {
+                   transport->Wake();
+                   has_ended = true;
+                 });
+  a_.reset();
+  EXPECT_TRUE(has_ended);
+}
+
 TEST_F(SharedLoopTest, MethodsForOtherEventLoopsDoNothing) {
   TakeLoop();
   EXPECT_FALSE(a_->SendTogether([] { FAIL() << "this could run callbacks"; }));
   EXPECT_FALSE(a_->PollOnce());
   EXPECT_EQ(a_->WaitFd(), -1);
+}
+
+class SharedLoopDeathTest : public SharedLoopTest {
+ protected:
+  SharedLoopDeathTest() { GTEST_FLAG_SET(death_test_style, "threadsafe"); }
+
+  // Makes calls until the callback of one runs inside Poll, and throws there.
+  void ThrowInsidePoll() {
+    const int64_t poller = ThreadId();
+    for (const absl::Time deadline = Patience(); absl::Now() < deadline;) {
+      std::atomic<bool> has_ended = false;
+      a_->Call(2, "missing", "", Patience(), [&](const CallResult&) {
+        if (ThreadId() == poller) throw std::runtime_error("thrown by a callback");
+        has_ended = true;
+      });
+      ASSERT_TRUE(PollUntil([&] { return has_ended.load(); }));
+    }
+  }
+};
+
+TEST_F(SharedLoopDeathTest, CallbackThatThrowsInsidePollEndsTheProcess) {
+  EXPECT_DEATH(ThrowInsidePoll(), "terminate called.*thrown by a callback");
 }
 
 }  // namespace
