@@ -9,7 +9,9 @@ follows:
 - C-Raft 0.15: each cluster gets either snapshots or changes of members. On an emulated path, the
   clients pause after each second, because continuous writes can prevent commits.
 - C-Raft: the soak makes no allowance for a server that cannot start again, or needs minutes to
-  catch up. On a long path, it reports an outage if all followers have conflicting entries.
+  catch up.
+- C-Raft and hashicorp/raft on a long path: the soak reports an outage if the leader's search
+  through the conflicting entries of its followers takes too long.
 - etcd: the soak accepts the panic of a member with a failing disk that cannot write its own
   snapshot. It treats a new leader's slow start like any other stall.
 - etcd: clusters that migrate run etcd 3.7, which the soak downloads as a Go module, because a
