@@ -23,8 +23,9 @@ left_out=(
   '*TcpSocketCarriesEntriesAndShowsItsPath*'
   # QEMU 7.2 aborts if a process with threads forks, and the child starts a thread.
   'LogTest.ChildProcessWrites*' 'LogTest.ProcessSurvivesIfReader*'
-  # Emulation is slow, so the random tests and the simulation run only a few seeds.
+  # Emulation is slow, so the random tests, the simulation and the search run only a few seeds.
   '*Seeds/*/'{3,4,5,6,7,8,9,'??*'} '*SimulationTest.'{FixedSeeds,SeedsOfProgram}'*'
+  'SearchTest.'{EachEventAfterEachTurn,FixedCombinations}'*'
 )
 
 # Runs apt-get with the sources of this machine, for an empty arm64 system.
