@@ -39,7 +39,7 @@
 #include <sys/uio.h>
 
 /* The version of this header, as major * 10000 + minor * 100 + patch. Version 0.1 lacks it. */
-#define HAWSER_VERSION_NUMBER 304
+#define HAWSER_VERSION_NUMBER 305
 
 #ifdef __cplusplus
 extern "C" {
