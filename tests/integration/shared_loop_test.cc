@@ -422,12 +422,13 @@ TEST_F(SharedLoopTest, StopSendsWhatThePollerHasLeft) {
 
 TEST_F(SharedLoopTest, CallbackInsideTheDestructorCanCallWake) {
   TakeLoop();
-  bool has_ended = false;
+  std::atomic<bool> has_ended = false;
   a_->CallAppend(2, 0, TestAppend(1).view(), {}, absl::InfiniteFuture(),
                  [&has_ended, transport = a_.get()](const CallResult&) {
                    transport->Wake();
                    has_ended = true;
                  });
+  EXPECT_FALSE(has_ended);
   a_.reset();
   EXPECT_TRUE(has_ended);
 }

@@ -32,7 +32,7 @@ GRAVER = {Stalled: (Crashed, Broken), Crashed: (Broken,)}
 
 
 def _last_panic_is_of_disk(member: Member) -> bool:
-    """True if DISK_PANIC is the only crash since a SNAPSHOT_ERROR of the last process."""
+    """True if the last process has only one of DISK_CRASHES since its SNAPSHOT_ERROR."""
     *earlier, rest = SNAPSHOT_ERROR.split(member.log.read_bytes())
     return bool(earlier) and START not in rest and CRASH.findall(rest) in DISK_CRASHES
 
