@@ -2,14 +2,19 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <cstdio>
+#include <ctime>
+#include <filesystem>
 #include <fstream>
 #include <sstream>
+#include <system_error>
 #include <vector>
 
 #include "absl/base/config.h"
 #include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -70,6 +75,16 @@ std::string BuildKind() {
   return slow.empty() ? "opt" : absl::StrCat("debug (", absl::StrJoin(slow, ", "), ")");
 }
 
+double SoftirqThreadSeconds() {
+  static const auto& clocks = *new std::vector<clockid_t>(CpuClocksOfProcesses("ksoftirqd/"));
+  absl::Duration sum;
+  for (const clockid_t clock : clocks) {
+    timespec used;
+    if (clock_gettime(clock, &used) == 0) sum += absl::DurationFromTimespec(used);
+  }
+  return absl::ToDoubleSeconds(sum);
+}
+
 }  // namespace
 
 std::string WorkTreeCommit() {
@@ -79,7 +94,23 @@ std::string WorkTreeCommit() {
   return commit.empty() ? "unknown" : commit;
 }
 
+std::vector<clockid_t> CpuClocksOfProcesses(absl::string_view prefix) {
+  std::vector<clockid_t> clocks;
+  std::error_code error;
+  for (const auto& entry : std::filesystem::directory_iterator("/proc", error)) {
+    pid_t pid;
+    clockid_t clock;
+    if (absl::SimpleAtoi(entry.path().filename().string(), &pid) &&
+        absl::StartsWith(ReadFile((entry.path() / "comm").c_str()), prefix) &&
+        clock_getcpuclockid(pid, &clock) == 0) {
+      clocks.push_back(clock);
+    }
+  }
+  return clocks;
+}
+
 double HostBusySeconds() {
+  const double softirq_seconds = SoftirqThreadSeconds();
   const std::string value = ValueIn("/proc/stat", "cpu ");
   const std::vector<absl::string_view> fields = absl::StrSplit(value, ' ', absl::SkipEmpty());
   // user nice system idle iowait irq softirq steal
@@ -89,7 +120,8 @@ double HostBusySeconds() {
     if (i == 3 || i == 4 || !absl::SimpleAtoi(fields[i], &field)) continue;
     ticks += field;
   }
-  return static_cast<double>(ticks) / static_cast<double>(sysconf(_SC_CLK_TCK));
+  const double seconds = static_cast<double>(ticks) / static_cast<double>(sysconf(_SC_CLK_TCK));
+  return std::max(0.0, seconds - softirq_seconds);
 }
 
 std::string DateNow() {
