@@ -8,13 +8,8 @@ _TRANSPORTS = {"hawser": "Hawser", "etcd": "etcd's formats", "grpc_batch": "gRPC
 # In the order of the printed tables.
 _WORKLOADS = ("64 B, 1 in flight", "64 B, 256 in flight", "TLS, 64 B, 1 in flight",
               "TLS, 64 B, 256 in flight", "4 KiB, 256 in flight", "64 KiB, 16 in flight")
-_DEFAULT_WORKLOADS = tuple(f"{size}, {depth} in flight" for size in ("256 B", "4 KiB", "256 KiB")
-                           for depth in (1, 64))
-# How the Raft's thread waits, and the workloads, by the end of the contestants' names.
-_RAFT_THREADS = {
-    "thread": ("on a condition variable, in `LoopMode::kThread`", _DEFAULT_WORKLOADS),
-    "shared": ("in `Poll`, in `LoopMode::kShared`", (*_DEFAULT_WORKLOADS, "4 KiB, occasional")),
-}
+_DEFAULT_WORKLOADS = (*(f"{size}, {depth} in flight" for size in ("256 B", "4 KiB", "256 KiB")
+                        for depth in (1, 64)), "4 KiB, occasional")
 _CODECS = {
     ("hawser", "1"): "Hawser",
     ("hawser", "1000"): "Hawser, if 1,000 groups share the stream",
@@ -63,17 +58,15 @@ def commits(read: Read) -> str:
 
 def defaults(read: Read) -> str:
     def cells(workload: str, rows: dict[str, Row]) -> list[str]:
-        links = rows[f"hawser_rdma_{kind}"], rows[f"hawser_{kind}"]
+        links = rows["hawser_rdma_shared"], rows["hawser_shared"]
         return [workload, *(f"{rounded(row['p50 us'])} "
                             f"({' to '.join(map(rounded, row['min-max'].split('-')))})"
                             for row in links)]
 
     result = load(read, "defaults")
-    kind = "shared" if "hawser_shared" in replicated(result.tables[0]) else "thread"
-    waits, names = _RAFT_THREADS[kind]
     # The first table has the first workload.
-    _, *workloads = zip(names, result.tables, strict=True)
-    return f"The Raft's thread waits {waits}.\n\n" + table(
+    _, *workloads = zip(_DEFAULT_WORKLOADS, result.tables, strict=True)
+    return table(
         ("median commit in µs (range)", "RDMA", "gRPC"),
         (cells(workload, replicated(rows)) for workload, rows in workloads)) + footer(read, result)
 

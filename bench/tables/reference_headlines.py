@@ -9,6 +9,7 @@ from reference_rafts import LINKS, RAFTS, Gain, gain
 from stored_results import FIRST, Read, caveat, first_cell, load, systems, table, whole
 
 CLIENTS = ("1 client", "64 clients")
+_VERDICTS = {"better": "faster", "worse": "slower", "not resolved": "within the noise"}
 
 
 def raft_gain(read: Read, name: str, workload: str, link: str) -> Gain:
@@ -34,13 +35,17 @@ def rafts(read: Read) -> str:
          for title, name, start in rows))
 
 
-def _first(read: Read, end: str, baseline: str, unit: str = "") -> list[str]:
-    """Returns the cells for the row of tools/benchmark whose name has this end."""
+def _first(read: Read, end: str, baseline: str) -> list[str]:
+    """Returns the cells for the row of tools/benchmark whose name has this end.
+
+    They show only the ratio. On a virtual machine, the times of two runs can differ by half.
+    """
     for row in load(read, FIRST).tables[0]:
-        _, ours, theirs, compared_with, verdict, *_ = row.values()
+        _, _, _, compared_with, verdict, *_ = row.values()
         if first_cell(row).endswith(end) and compared_with == baseline:
-            noise = "; within the noise" if "not resolved" in verdict else ""
-            return [ours + unit, f"{theirs}{unit} ({baseline}{noise})"]
+            for old, new in _VERDICTS.items():
+                verdict = verdict.replace(old, new)
+            return [verdict, baseline]
     raise ValueError(f"{FIRST} has no row {end}; run bench/rerun.py {FIRST}")
 
 
@@ -48,9 +53,7 @@ def _raft_thread(read: Read) -> list[list[str]]:
     """Returns the rows for the commits of a Raft with its own thread."""
     rows = {"TLS, back to back": "commit on RDMA with TLS, three members, 256 bytes: back to back",
             "TLS, occasional": "the same for occasional writes"}
-    if "defaults, TLS" in load(read, FIRST).text:  # A result without LoopMode::kShared.
-        rows = {"defaults, TLS": "commit on RDMA with the defaults: TLS, three members, 256 bytes"}
-    return [[words, *_first(read, end, "Hawser on gRPC", " µs")] for end, words in rows.items()]
+    return [[words, *_first(read, end, "Hawser on gRPC")] for end, words in rows.items()]
 
 
 def _fallback(read: Read) -> list[str]:
@@ -64,7 +67,7 @@ def _fallback(read: Read) -> list[str]:
 
 def transport(read: Read) -> str:
     """Returns the figures of RDMA, the fallback and the codec."""
-    return table(("", "Hawser", "baseline"), (
+    return table(("", "Hawser", "compared with"), (
         *_raft_thread(read),
         ["fallback: each Raft's median pause", *_fallback(read)],
         ["codec: entries/s at 100 Mbit/s", *_first(read, "on 100 Mbit/s", "etcd's formats")],
