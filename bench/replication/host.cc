@@ -97,11 +97,12 @@ std::string WorkTreeCommit() {
 std::vector<clockid_t> CpuClocksOfProcesses(absl::string_view prefix) {
   std::vector<clockid_t> clocks;
   std::error_code error;
-  for (const auto& entry : std::filesystem::directory_iterator("/proc", error)) {
+  for (std::filesystem::directory_iterator entry("/proc", error), end; !error && entry != end;
+       entry.increment(error)) {
     pid_t pid;
     clockid_t clock;
-    if (absl::SimpleAtoi(entry.path().filename().string(), &pid) &&
-        absl::StartsWith(ReadFile((entry.path() / "comm").c_str()), prefix) &&
+    if (absl::SimpleAtoi(entry->path().filename().string(), &pid) &&
+        absl::StartsWith(ReadFile((entry->path() / "comm").c_str()), prefix) &&
         clock_getcpuclockid(pid, &clock) == 0) {
       clocks.push_back(clock);
     }

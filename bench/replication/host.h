@@ -33,7 +33,8 @@ std::vector<clockid_t> CpuClocksOfProcesses(absl::string_view prefix);
 // time, with a resolution of 10 ms. Returns 0 if the kernel does not report it.
 //
 // Leaves out the kernel's ksoftirqd threads, unless a container hides them. They deliver some of a
-// benchmark's own packets, which would look like the work of other programs.
+// benchmark's own packets, which would look like the work of other programs. Their work on the
+// packets of other programs therefore goes unnoticed.
 double HostBusySeconds();
 
 }  // namespace hawser::bench
