@@ -23,6 +23,7 @@ loss_one_client() {
   compare libraft '1 client'
   MEMBER_HANDED=1 compare hashicorp 'TLS, 1 client'
   compare nuraft '1 client'
+  compare openraft '1 client'
   compare hashicorp '2 members, sync of 1 ms, 1 client'
 }
 
@@ -30,6 +31,12 @@ loss_one_client() {
 # Hawser's epoll descriptor is nested in tokio's.
 loss_openraft_clients() {
   compare openraft '64 clients'
+}
+
+# Case: raft-rs with busy groups
+# A commit needs more CPU time. docs/many_groups.md describes the program.
+loss_raft_rs_groups() {
+  many-groups bench --memory --load-only --tick-ms 20000 --groups 1000 --seconds 1 --rounds 5
 }
 
 # Case: snapshots of hashicorp/raft on a fast network

@@ -70,8 +70,8 @@ def transport(read: Read) -> str:
     return table(("", "Hawser", "compared with"), (
         *_raft_thread(read),
         ["fallback: each Raft's median pause", *_fallback(read)],
-        ["codec: entries/s at 100 Mbit/s", *_first(read, "on 100 Mbit/s", "etcd's formats")],
-        ["codec: entries/s at 100 Mbit/s", *_first(read, "on 100 Mbit/s", "TCP with varints")]))
+        ["codec: replication at 100 Mbit/s", *_first(read, "on 100 Mbit/s", "etcd's formats")],
+        ["codec: replication at 100 Mbit/s", *_first(read, "on 100 Mbit/s", "TCP with varints")]))
 
 
 def sources(read: Read) -> list[str]:

@@ -8,8 +8,8 @@ import (
 )
 
 // closeIdleConnections empties the pools of the stock transports inside NewOver. They keep up to twice
-// MaxPool connections to each server after concurrent requests, which would look like a leak. That
-// includes removed servers, whose connections the stock transport keeps too.
+// MaxPool connections to each server after concurrent requests, which would look like a leak. Like the
+// stock transport alone, they also keep their connections to a removed server.
 func (s *server) closeIdleConnections() {
 	// Only NewOver has these clients, and not in the earliest releases.
 	clients := reflect.ValueOf(s.transport).Elem().FieldByName("clients")
