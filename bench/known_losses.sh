@@ -34,9 +34,11 @@ loss_openraft_clients() {
 }
 
 # Case: raft-rs with busy groups
-# A commit needs more CPU time. docs/many_groups.md describes the program.
+# A commit needs more CPU time. "bench/rerun.py --build groups_raft_rs" builds the program, and
+# prints the directories for $MEMBERS and $PROGRAMS.
 loss_raft_rs_groups() {
-  many-groups bench --memory --load-only --tick-ms 20000 --groups 1000 --seconds 1 --rounds 5
+  LD_LIBRARY_PATH=$MEMBERS/prefix/lib "$PROGRAMS/many-groups" bench --memory --load-only \
+    --tick-ms 20000 --groups 1000 --seconds 1 --rounds 5
 }
 
 # Case: snapshots of hashicorp/raft on a fast network

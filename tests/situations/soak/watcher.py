@@ -32,7 +32,7 @@ GRAVER = {Stalled: (Crashed, Broken), Crashed: (Broken,)}
 
 
 def _last_panic_is_of_disk(member: Member) -> bool:
-    """True if the only crash of the last process since its SNAPSHOT_ERROR is in DISK_CRASHES."""
+    """True if the last process has crashed only with DISK_CRASHES since its SNAPSHOT_ERROR."""
     *earlier, rest = SNAPSHOT_ERROR.split(member.log.read_bytes())
     return bool(earlier) and START not in rest and CRASH.findall(rest) in DISK_CRASHES
 
