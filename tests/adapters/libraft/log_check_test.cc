@@ -9,6 +9,7 @@
 #include <iterator>
 #include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/match.h"
@@ -56,13 +57,13 @@ int InitServer(const std::string& directory, std::string* error) {
 }
 
 // Expects that a refusal names its reason and the remedy, and changes no file.
-bool IsRefused(const std::string& directory) {
+bool IsRefused(const std::string& directory, const char* reason = "was left open") {
   const std::map<std::string, std::string> before = FilesIn(directory);
   std::string error;
   const int status = InitServer(directory, &error);
   if (status == 0) return false;
   EXPECT_EQ(status, RAFT_CORRUPT);
-  EXPECT_TRUE(absl::StrContains(error, "was left open")) << error;
+  EXPECT_TRUE(absl::StrContains(error, reason)) << error;
   EXPECT_TRUE(absl::StrContains(error, "remove the server from the configuration"));
   EXPECT_TRUE(FilesIn(directory) == before);
   return true;
@@ -272,6 +273,39 @@ TEST_F(DirectoryCheckTest, MarkedSegmentIsRefusedOnlyAfterATruncation) {
   Mark(3, 21);
   EXPECT_FALSE(IsRefused());
   fs::remove(directory_.Path("0000000000000011-0000000000000020"));
+  EXPECT_TRUE(IsRefused());
+}
+
+TEST_F(DirectoryCheckTest, InterruptedTruncationOfTheLastSegmentIsCompleted) {
+  Closed(1, 10);
+  Closed(11, 15);
+  Closed(11, 20);
+  EXPECT_FALSE(IsRefused());
+  const LogFiles log = *ListLog(directory_.Path(""));
+  ASSERT_EQ(log.closed.size(), 2u);
+  EXPECT_EQ(log.closed[1].last, 15u);
+}
+
+TEST_F(DirectoryCheckTest, AnyOtherOverlapIsRefused) {
+  const std::vector<std::pair<int, int>> others[] = {{{11, 15}, {21, 30}},
+                                                     {{11, 15}, {16, 18}},
+                                                     {{11, 15}, {11, 13}},
+                                                     {{16, 18}, {16, 25}},
+                                                     {{20, 24}}};
+  for (const auto& segments : others) {
+    Closed(11, 20);
+    for (const auto& [first, last] : segments) Closed(first, last);
+    EXPECT_TRUE(libraft::IsRefused(directory_.Path(""), "overlaps"))
+        << testing::PrintToString(segments);
+    for (const std::string& name : directory_.Names()) fs::remove(directory_.Path(name));
+  }
+}
+
+TEST_F(DirectoryCheckTest, MarkedSegmentIsRefusedAfterAnInterruptedTruncation) {
+  Closed(1, 5);
+  Closed(1, 10);
+  Open(3);
+  Mark(3, 11);
   EXPECT_TRUE(IsRefused());
 }
 

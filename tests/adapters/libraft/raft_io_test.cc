@@ -1,6 +1,7 @@
 // Tests the functions of a raft_io one by one, and the options and the status of its C interface.
 
 #include <cstring>
+#include <filesystem>
 #include <memory>
 #include <string>
 #include <vector>
@@ -49,7 +50,22 @@ class RaftIoTest : public ScriptedServerTest {
       if (entries[i].batch != batch) raft_free(batch = entries[i].batch);
     }
     if (entries != nullptr) raft_free(entries);
+    if (snapshot != nullptr) {
+      raft_configuration_close(&snapshot->configuration);
+      raft_free(snapshot->bufs[0].base);
+      raft_free(snapshot->bufs);
+      raft_free(snapshot);
+    }
     return loaded;
+  }
+  void StoreSnapshotOfFirstEntry() {
+    Configure({address_});
+    const raft_snapshot snapshot = {1, 1, server_.configuration, 1, &entries_[0].buf, 1};
+    int status = kPending;
+    raft_io_snapshot_put request = {&status, nullptr};
+    ASSERT_EQ(io_.snapshot_put(&io_, 10, &request, &snapshot, &StoreStatus<raft_io_snapshot_put>),
+              0);
+    EXPECT_EQ(Await(&status), 0);
   }
   void Store(unsigned entries) {
     int status = kPending;
@@ -129,6 +145,28 @@ TEST_F(RaftIoTest, TruncatedEntriesAreNotLoaded) {
   Close();
   Open();
   EXPECT_EQ(Load().entries, 2u);
+}
+
+// raft_uv alone would skip the old segment at the first start, and load it at the second.
+TEST_F(RaftIoTest, KillDuringATruncationLosesNoLaterEntry) {
+  const std::string old_segment = directory_.Path("0000000000000001-0000000000000003");
+  Open();
+  Load();
+  Store(3);
+  StoreSnapshotOfFirstEntry();
+  std::filesystem::copy_file(old_segment, directory_.Path("copy"));
+  ASSERT_EQ(io_.truncate(&io_, 3), 0);
+  Store(1);
+  Close();
+  ASSERT_TRUE(std::filesystem::remove(directory_.Path("0000000000000003-0000000000000003")));
+  std::filesystem::rename(directory_.Path("copy"), old_segment);
+
+  Open();
+  EXPECT_EQ(Load().entries, 2u);
+  Store(3);
+  Close();
+  Open();
+  EXPECT_EQ(Load().entries, 5u);
 }
 
 TEST_F(RaftIoTest, AppendWithOddLengthInAnyEntryIsNotStored) {

@@ -92,6 +92,7 @@ class RandomWriter {
     fsm_.version = 1;
     const int status = raft_init(&server_, &io_, &fsm_, 1, address.c_str());
     if (status != 0) std::cerr << raft_errmsg(&server_) << "\n";
+    if (status != 0 && absl::StrContains(raft_errmsg(&server_), "overlaps")) _exit(kNotLoaded);
     if (status != 0) _exit(status == RAFT_CORRUPT ? kRefused : kFalseAlarm);
     raft_configuration_add(&server_.configuration, 1, address.c_str(), RAFT_VOTER);
   }
@@ -199,7 +200,8 @@ class RandomWriter {
   std::vector<std::vector<std::vector<raft_index>>> written_;
   raft_io_snapshot_put put_ = {};
   raft_snapshot snapshot_ = {};
-  raft_buffer state_ = {&last_, sizeof last_};
+  uint64_t state_bytes_ = 0;  // Another thread reads them during the appends.
+  raft_buffer state_ = {&state_bytes_, sizeof state_bytes_};
 };
 
 int NumberFrom(const char* variable, int otherwise) {
