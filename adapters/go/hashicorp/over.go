@@ -23,7 +23,8 @@ import (
 // While there is no link to a server, the transport talks like a raft.NetworkTransport with this config,
 // so a cluster can move to Hawser and back one server after the other. That is also the case between
 // two servers whose layers have the same Addr. While a server of either kind is a voter,
-// Raft's timers start all elections.
+// Raft's timers start all elections. A follower that has heard its leader only over the stock transport,
+// as can happen in the second after its restart, takes no part in a fast election.
 //
 // Heartbeats take that transport although there is a link, so that they never wait behind entries. They
 // take the link if that fails, or if the other server uses New or Hawser 0.3.0.

@@ -301,12 +301,13 @@ TEST_F(DirectoryCheckTest, AnyOtherOverlapIsRefused) {
   }
 }
 
-TEST_F(DirectoryCheckTest, MarkedSegmentIsRefusedAfterAnInterruptedTruncation) {
+TEST_F(DirectoryCheckTest, PairWithLaterWritesIsRefused) {
   Closed(1, 5);
+  Closed(1, 10, 0);
+  EXPECT_TRUE(libraft::IsRefused(directory_.Path(""), "overlaps"));
   Closed(1, 10);
   Open(3);
-  Mark(3, 11);
-  EXPECT_TRUE(IsRefused());
+  EXPECT_TRUE(libraft::IsRefused(directory_.Path(""), "overlaps"));
 }
 
 TEST_F(DirectoryCheckTest, SegmentBeforeAMissingCounterIsRefused) {

@@ -42,6 +42,7 @@ struct History {
   std::atomic<int> calls_until_kill = 0;
   std::atomic<int> closings_until_failure = 0;
   std::atomic<bool> has_injected = false;
+  bool is_truncating = false;  // Until the next confirmed append.
   int truncations = 0;
   int snapshots = 0;
   int installs = 0;
@@ -92,7 +93,8 @@ class RandomWriter {
     fsm_.version = 1;
     const int status = raft_init(&server_, &io_, &fsm_, 1, address.c_str());
     if (status != 0) std::cerr << raft_errmsg(&server_) << "\n";
-    if (status != 0 && absl::StrContains(raft_errmsg(&server_), "overlaps")) _exit(kNotLoaded);
+    const bool names_overlap = status != 0 && absl::StrContains(raft_errmsg(&server_), "overlaps");
+    if (names_overlap && history->is_truncating) _exit(kNotLoaded);
     if (status != 0) _exit(status == RAFT_CORRUPT ? kRefused : kFalseAlarm);
     raft_configuration_add(&server_.configuration, 1, address.c_str(), RAFT_VOTER);
   }
@@ -149,12 +151,16 @@ class RandomWriter {
     append_.data = this;
     const auto done = [](raft_io_append* request, int) { request->data = nullptr; };
     if (io_.append(&io_, &append_, entries.data(), entries.size(), done) != 0) std::abort();
-    if (Await(&append_)) history->confirmed = last_;
+    if (Await(&append_)) {
+      history->confirmed = last_;
+      history->is_truncating = false;
+    }
     written_.push_back(std::move(data));  // A failed append may still use it.
   }
 
   void Truncate() {
     ++history->truncations;
+    history->is_truncating = true;
     last_ -= 1 + Below(std::min<raft_index>(last_ - snapshot_.index, 12));
     history->confirmed = std::min(history->confirmed, last_);
     ++history->term;
