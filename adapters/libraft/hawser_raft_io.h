@@ -62,12 +62,12 @@
  * These checks run on the server's loop, so a file system that hangs also delays its heartbeats.
  * raft_start removes the segments that an interrupted installation of a snapshot has left.
  *
- * A kill during a truncation can leave two segments that overlap. raft_init deletes the older one
+ * A kill during a truncation can leave two segments that overlap. raft_init deletes the longer one
  * if they are the last segments and nothing was written since. It refuses any other overlap.
  *
  * The check in raft_init has these limits, because an open segment contains no index:
- * - If a truncation fails, as on a full disk, the adapter notices that after the next append, and
- *   removes that append. If the server is killed in between, it loads the append at wrong indexes.
+ * - If a truncation fails, as on a full disk, the adapter removes the next append once it is
+ *   written. After a kill before that removal, the server can load the append at wrong indexes.
  * - A directory has no marks if the stock transport wrote it, or if its file system had no room or
  *   no support for the link. The check then judges by the names, terms and modification times of
  *   the files. It can miss a segment that was left open within the last seconds of writing, if a

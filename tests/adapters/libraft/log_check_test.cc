@@ -280,6 +280,7 @@ TEST_F(DirectoryCheckTest, InterruptedTruncationOfTheLastSegmentIsCompleted) {
   Closed(1, 10);
   Closed(11, 15);
   Closed(11, 20);
+  Prepared(4);
   EXPECT_FALSE(IsRefused());
   const LogFiles log = *ListLog(directory_.Path(""));
   ASSERT_EQ(log.closed.size(), 2u);

@@ -42,7 +42,7 @@ struct History {
   std::atomic<int> calls_until_kill = 0;
   std::atomic<int> closings_until_failure = 0;
   std::atomic<bool> has_injected = false;
-  bool is_truncating = false;  // Until the next confirmed append.
+  bool is_truncating = false;  // Until the next confirmed append or load.
   int truncations = 0;
   int snapshots = 0;
   int installs = 0;
@@ -59,6 +59,7 @@ class RandomWriter {
     SetFileHook(&OnFileCall);
     Open(directory, address);
     Load();
+    history->is_truncating = false;
     history->has_injected = false;
     const itimerval kill = {{}, {0, 1 + Below(200'000)}};
     setitimer(ITIMER_REAL, &kill, nullptr);
@@ -206,7 +207,7 @@ class RandomWriter {
   std::vector<std::vector<std::vector<raft_index>>> written_;
   raft_io_snapshot_put put_ = {};
   raft_snapshot snapshot_ = {};
-  uint64_t state_bytes_ = 0;  // Another thread reads them during the appends.
+  uint64_t state_bytes_ = 0;  // Constant, because another thread reads it.
   raft_buffer state_ = {&state_bytes_, sizeof state_bytes_};
 };
 
@@ -247,6 +248,7 @@ class RandomKillsTest : public testing::Test {
           << "outcome " << outcome << " with " << testing::PrintToString(directory_->Names());
       directory_.emplace();
       history->confirmed = 0;
+      history->is_truncating = false;
       history->has_injected = false;
     }
     EXPECT_GT(outcomes[kKilled] + outcomes[kClosed], outcomes[kNotLoaded]);
