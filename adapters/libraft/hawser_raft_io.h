@@ -63,11 +63,10 @@
  * raft_start removes the segments that an interrupted installation of a snapshot has left.
  *
  * A kill during a truncation can leave two segments that overlap. raft_init deletes the longer one
- * if they are the last segments and nothing was written since. It refuses any other overlap.
+ * if they are the last closed segments, and the shorter one is not older. It also deletes
+ * overlapping segments whose entries are all in the snapshot. It refuses any other overlap.
  *
  * The check in raft_init has these limits, because an open segment contains no index:
- * - If a truncation fails, as on a full disk, the adapter removes the next append once it is
- *   written. After a kill before that removal, the server can load the append at wrong indexes.
  * - A directory has no marks if the stock transport wrote it, or if its file system had no room or
  *   no support for the link. The check then judges by the names, terms and modification times of
  *   the files. It can miss a segment that was left open within the last seconds of writing, if a
@@ -217,7 +216,9 @@ int hawser_raft_io_start_admin(struct raft_io* io, const char* options);
  * raft_uv writes its log to segment files, which it prepares in advance. With both versions of
  * libraft, a server leaves its cluster in these cases:
  * - A write of its log, its term or its vote fails.
- * - It cannot close a segment, or has no room to truncate its log.
+ * - It cannot close a segment.
+ * - It cannot truncate its log, as on a full disk. raft_uv does not report that, so the server
+ *   first waits a minute for the result, and writes nothing meanwhile.
  * - It has no free descriptor when it stores a term or a vote, or completes its leader's snapshot.
  * - The kernel refuses to begin a write (io_submit). raft_close may then never finish inside
  *   raft_uv, so do not wait for it without a time limit.

@@ -139,6 +139,12 @@ class FailingDiskTest : public RaftClusterTest {
     };
   }
 
+  static void SpeedUpClock(RaftNode* node) {
+    static decltype(raft_io::time) usual;
+    usual = DiskOf(node->io())->time;
+    DiskOf(node->io())->time = [](raft_io* disk) { return 20 * usual(disk); };
+  }
+
   template <typename... Arguments>
   static int NoSpace(Arguments...) {
     return RAFT_NOSPACE;
@@ -243,11 +249,14 @@ TEST_F(FailingDiskTest, NextSegmentIsNotWrittenAfterAFailedWrite) {
   EXPECT_EQ(node->applied().size(), 2u);
 }
 
-// Calls the raft_io as a follower does that replaces the last entry.
-TEST_F(FailingDiskTest, AppendAfterAFailedTruncationIsNeitherConfirmedNorLoaded) {
+// Calls the raft_io as a follower does that replaces the last entry. The append must not reach the
+// disk even for a moment, because a kill would leave it there.
+TEST_F(FailingDiskTest, AppendAfterAFailedTruncationIsNeverWritten) {
   RaftNode* const node = StartAlone();
   Commit(node, 2, 1024 * kDiskKib);
   AwaitSecondSegment(node);
+  std::ifstream next_segment(node->directory() + "/open-2");
+  SpeedUpClock(node);
   std::string data = "replaces";
   raft_entry entry = {};
   entry.term = node->server()->current_term;
@@ -259,8 +268,9 @@ TEST_F(FailingDiskTest, AppendAfterAFailedTruncationIsNeitherConfirmedNorLoaded)
     const FileLimit limit(512 * kDiskKib);  // raft_uv copies the entries that remain.
     ASSERT_EQ(node->io()->truncate(node->io(), raft_last_index(node->server())), 0);
     ASSERT_EQ(node->io()->append(node->io(), &append, &entry, 1, done), 0);
-    ExpectWithdrawn(node, "cannot truncate");
+    ExpectWithdrawn(node, "cannot write the log: a truncation has been incomplete for a minute");
   }
+  EXPECT_EQ(next_segment.get(), 0);
   EXPECT_EQ(append.data, nullptr);
   ExpectRecovery(node);
   EXPECT_EQ(node->applied().size(), 3u);
@@ -336,12 +346,6 @@ class StalledDiskTest : public FailingDiskTest {
   void AwaitRefusal(RaftNode* node) {
     raft_set_capacity_threshold(node->server(), kThresholdKib);
     EXPECT_TRUE(loop_.RunUntil([&] { return node->server()->capacity < kThresholdKib; }));
-  }
-
-  static void SpeedUpClock(RaftNode* node) {
-    static decltype(raft_io::time) usual;
-    usual = DiskOf(node->io())->time;
-    DiskOf(node->io())->time = [](raft_io* disk) { return 20 * usual(disk); };
   }
 
   static constexpr uint16_t kThresholdKib = 4096;

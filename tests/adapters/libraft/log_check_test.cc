@@ -165,6 +165,8 @@ TEST_F(UnclosedSegmentTest, RunningServerReportsTheDamageWithoutASnapshot) {
 // Builds directories with the names and times of a server that has left no mark.
 class DirectoryCheckTest : public testing::Test {
  protected:
+  using Ranges = std::vector<std::pair<int, int>>;
+
   void Write(const std::string& name, int age_ms, const std::string& content) {
     directory_.Write(name, content);
     fs::last_write_time(directory_.Path(name), now_ - std::chrono::milliseconds(age_ms));
@@ -172,6 +174,9 @@ class DirectoryCheckTest : public testing::Test {
   void Closed(int first, int last, int age_ms = 60000) {
     Write(absl::StrCat(absl::Dec(first, absl::kZeroPad16), "-", absl::Dec(last, absl::kZeroPad16)),
           age_ms, "entries");
+  }
+  void Closed(const Ranges& ranges) {
+    for (const auto& [first, last] : ranges) Closed(first, last);
   }
   void Open(int counter, int age_ms = 0, uint64_t term = 2) {
     std::string content(64, '\1');
@@ -187,7 +192,20 @@ class DirectoryCheckTest : public testing::Test {
     fs::create_hard_link(directory_.Path(absl::StrCat("open-", counter)),
                          directory_.Path(absl::StrCat("mark-", counter, "-", index)));
   }
-  bool IsRefused() { return libraft::IsRefused(directory_.Path("")); }
+  void Clear() {
+    for (const std::string& name : directory_.Names()) fs::remove(directory_.Path(name));
+  }
+  bool IsRefused(const char* reason = "was left open") {
+    return libraft::IsRefused(directory_.Path(""), reason);
+  }
+  Ranges ClosedRanges() {
+    const LogFiles log = *ListLog(directory_.Path(""));
+    Ranges ranges(log.closed.size());
+    for (size_t i = 0; i < ranges.size(); ++i) {
+      ranges[i] = {log.closed[i].first, log.closed[i].last};
+    }
+    return ranges;
+  }
 
   TestDirectory directory_;
   const fs::file_time_type now_ = fs::file_time_type::clock::now();
@@ -277,38 +295,90 @@ TEST_F(DirectoryCheckTest, MarkedSegmentIsRefusedOnlyAfterATruncation) {
 }
 
 TEST_F(DirectoryCheckTest, InterruptedTruncationOfTheLastSegmentIsCompleted) {
-  Closed(1, 10);
-  Closed(11, 15);
-  Closed(11, 20);
+  const auto expect_completion = [this] {
+    Closed({{1, 10}, {11, 15}, {11, 20}});
+    EXPECT_FALSE(IsRefused());
+    EXPECT_EQ(ClosedRanges(), (Ranges{{1, 10}, {11, 15}}));
+  };
+  expect_completion();
   Prepared(4);
-  EXPECT_FALSE(IsRefused());
-  const LogFiles log = *ListLog(directory_.Path(""));
-  ASSERT_EQ(log.closed.size(), 2u);
-  EXPECT_EQ(log.closed[1].last, 15u);
+  expect_completion();
+  Open(3);  // raft_uv alone starts from the shorter segment once.
+  expect_completion();
 }
 
-TEST_F(DirectoryCheckTest, AnyOtherOverlapIsRefused) {
-  const std::vector<std::pair<int, int>> others[] = {{{11, 15}, {21, 30}},
-                                                     {{11, 15}, {16, 18}},
-                                                     {{11, 15}, {11, 13}},
-                                                     {{16, 18}, {16, 25}},
-                                                     {{20, 24}}};
-  for (const auto& segments : others) {
-    Closed(11, 20);
-    for (const auto& [first, last] : segments) Closed(first, last);
-    EXPECT_TRUE(libraft::IsRefused(directory_.Path(""), "overlaps"))
-        << testing::PrintToString(segments);
-    for (const std::string& name : directory_.Names()) fs::remove(directory_.Path(name));
+TEST_F(DirectoryCheckTest, OverlapIsRemovedOnceTheSnapshotHasItsEntries) {
+  const Ranges overlaps[] = {{{11, 15}, {11, 20}, {16, 30}},
+                             {{11, 20}, {16, 30}},
+                             {{11, 15}, {11, 30}, {16, 18}, {19, 30}},
+                             {{11, 12}, {11, 14}, {13, 20}, {21, 22}, {21, 25}, {23, 30}}};
+  for (const Ranges& ranges : overlaps) {
+    SCOPED_TRACE(testing::PrintToString(ranges));
+    Closed({{1, 10}, {31, 40}});
+    Closed(ranges);
+    Open(5);
+    Snapshot(29);
+    EXPECT_TRUE(IsRefused("overlaps"));
+    Snapshot(30);
+    EXPECT_FALSE(IsRefused());
+    EXPECT_EQ(ClosedRanges(), (Ranges{{31, 40}}));
+    Clear();
   }
 }
 
-TEST_F(DirectoryCheckTest, PairWithLaterWritesIsRefused) {
-  Closed(1, 5);
+TEST_F(DirectoryCheckTest, OldSegmentThatReachesBeyondTheSnapshotIsRefused) {
+  Closed({{16, 22}, {16, 30}, {23, 25}});
+  Snapshot(25);
+  EXPECT_TRUE(IsRefused("overlaps"));
+}
+
+TEST_F(DirectoryCheckTest, RemovalOfAnOverlapMovesNoOpenSegment) {
+  const Ranges ranges = {{1, 10}, {11, 15}, {11, 20}, {16, 30}};
+  Closed(ranges);
+  Open(5);
+  Snapshot(30);
+  EXPECT_FALSE(IsRefused());
+  EXPECT_EQ(ClosedRanges(), Ranges());
+  Closed(ranges);
+  Mark(5, 31);
+  Snapshot(35);
+  EXPECT_TRUE(IsRefused("overlaps"));
+  Prepared(5);
+  EXPECT_FALSE(IsRefused());
+}
+
+TEST_F(DirectoryCheckTest, OldOverlapAndInterruptedTruncationAreBothRepaired) {
+  Closed({{11, 20}, {16, 30}, {31, 37}, {31, 40}});
+  Snapshot(35);
+  Open(5);
+  Mark(5, 41);
+  EXPECT_TRUE(IsRefused());
+  fs::remove(directory_.Path("mark-5-41"));
+  EXPECT_FALSE(IsRefused());
+  EXPECT_EQ(ClosedRanges(), (Ranges{{31, 37}}));
+}
+
+TEST_F(DirectoryCheckTest, AnyOtherOverlapIsRefused) {
+  const Ranges others[] = {{{11, 15}, {21, 30}},
+                           {{11, 15}, {16, 18}},
+                           {{11, 15}, {11, 13}},
+                           {{16, 18}, {16, 25}},
+                           {{20, 24}}};
+  for (const Ranges& ranges : others) {
+    Closed(11, 20);
+    Closed(ranges);
+    EXPECT_TRUE(IsRefused("overlaps")) << testing::PrintToString(ranges);
+    Clear();
+  }
+}
+
+TEST_F(DirectoryCheckTest, PairIsRefusedIfItsTimesDoNotFitATruncation) {
+  Closed(1, 5, 1000);
   Closed(1, 10, 0);
-  EXPECT_TRUE(libraft::IsRefused(directory_.Path(""), "overlaps"));
+  EXPECT_TRUE(IsRefused("overlaps"));
   Closed(1, 10);
-  Open(3);
-  EXPECT_TRUE(libraft::IsRefused(directory_.Path(""), "overlaps"));
+  Open(3, 1000);
+  EXPECT_TRUE(IsRefused("overlaps"));
 }
 
 TEST_F(DirectoryCheckTest, SegmentBeforeAMissingCounterIsRefused) {

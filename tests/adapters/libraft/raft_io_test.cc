@@ -147,6 +147,23 @@ TEST_F(RaftIoTest, TruncatedEntriesAreNotLoaded) {
   EXPECT_EQ(Load().entries, 2u);
 }
 
+TEST_F(RaftIoTest, SegmentCanGetTheNameOfATruncatedOne) {
+  Open();
+  Load();
+  Store(3);
+  Close();
+  Open();
+  Load();
+  ASSERT_EQ(io_.truncate(&io_, 1), 0);
+  Store(3);
+  StoreSnapshotOfFirstEntry();  // Closes the segment.
+  ASSERT_EQ(io_.truncate(&io_, 2), 0);
+  Store(1);
+  Close();
+  Open();
+  EXPECT_EQ(Load().entries, 2u);
+}
+
 // raft_uv alone would skip the old segment at the first start, and load it at the second.
 TEST_F(RaftIoTest, KillDuringATruncationLosesNoLaterEntry) {
   const std::string old_segment = directory_.Path("0000000000000001-0000000000000003");
