@@ -62,6 +62,9 @@ ALLOWED_OUTSIDE_OF_CI = (
     Skip("clang-format", "clang-format", "needs version 14, *"),
     Skip("clang-tidy", "clang-tidy", "needs version 14, *"),
     Skip("tests", "//tests/adapters/nuraft:nuraft_test *", "needs version 14, *"),
+
+    # Debian 13 has libraft 0.22.
+    Skip("*", "//tests/adapters/libraft:raft_io_test *", "needs libraft 0.15, *"),
 )
 
 

@@ -147,6 +147,17 @@ TEST_F(RaftIoTest, TruncatedEntriesAreNotLoaded) {
   EXPECT_EQ(Load().entries, 2u);
 }
 
+TEST_F(RaftIoTest, TruncationBeyondTheLogChangesNothing) {
+  Open();
+  Load();
+  Store(2);
+  for (const raft_index index : {3, 5}) ASSERT_EQ(io_.truncate(&io_, index), 0);
+  Store(1);
+  Close();
+  Open();
+  EXPECT_EQ(Load().entries, 3u);
+}
+
 TEST_F(RaftIoTest, SegmentCanGetTheNameOfATruncatedOne) {
   Open();
   Load();
@@ -501,5 +512,11 @@ TEST_F(RaftIoTest, ErrorMessageIsCutAndReplacesTheEarlierOne) {
 
 }  // namespace
 }  // namespace hawser::libraft
+
+#else
+
+TEST(RaftIoTest, NeedsAnEarlierLibraft) {
+  GTEST_SKIP() << "needs libraft 0.15, whose state the fixture sets";
+}
 
 #endif  // HAWSER_LIBRAFT_0_22
