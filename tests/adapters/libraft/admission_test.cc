@@ -218,6 +218,7 @@ TEST_F(SharedPortTest, SparesShareOneConnectThatDelaysNoPromotion) {
   NewNode()->Start();
   Change(raft_add, 2, nodes_[1]->address().c_str());
   Change(raft_assign, 2, RAFT_VOTER);
+  EXPECT_TRUE(loop_.RunUntil([&] { return !Port(1).hanging.empty(); }));
   EXPECT_EQ(Port(1).hanging.size(), 1u);
 }
 
@@ -232,6 +233,7 @@ TEST_F(SharedPortTest, SparesThatCallShareOneConnectBack) {
   NewNode()->Start();
   Change(raft_add, 2, nodes_[1]->address().c_str());
   Change(raft_assign, 2, RAFT_VOTER);
+  EXPECT_TRUE(loop_.RunUntil([&] { return Port(1).hanging.size() >= 2; }));
   EXPECT_EQ(Port(1).hanging.size(), 2u);
   for (const int socket : sockets) close(socket);
 }
