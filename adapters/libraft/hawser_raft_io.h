@@ -63,14 +63,20 @@
  * raft_start removes the segments that an interrupted installation of a snapshot has left.
  *
  * A kill during a truncation can leave two segments that overlap. raft_init deletes the longer one
- * if they are the last closed segments, and the shorter one is not older. It also deletes
- * overlapping segments whose entries are all in the snapshot. It refuses any other overlap.
+ * if they are the last closed segments, the shorter one is not older, and all open segments with
+ * entries are newer still. If the snapshot has all entries of overlapping segments, raft_init
+ * deletes them and the earlier ones. It refuses any other overlap, in rare cases of a sound log.
+ *
+ * If a truncation fails, as on a full disk, raft_uv stores the next append at wrong indexes. The
+ * adapter removes that append before it is confirmed. In case of a kill before that removal, the
+ * temporary file mark-after-N-INDEX makes raft_init refuse the log.
  *
  * The check in raft_init has these limits, because an open segment contains no index:
  * - A directory has no marks if the stock transport wrote it, or if its file system had no room or
  *   no support for the link. The check then judges by the names, terms and modification times of
  *   the files. It can miss a segment that was left open within the last seconds of writing, if a
- *   truncation or a snapshot followed, unless the server has reported that failure.
+ *   truncation or a snapshot followed, unless the server has reported that failure. Without a
+ *   mark, it also misses the append after a failed truncation.
  * - In a copy of a killed server's directory that has lost the times or the links of the files, the
  *   check can miss damage, or in rare cases refuse a sound log.
  * - After a kill, the check can also refuse a sound log if the clock was set back while the disk
@@ -216,9 +222,7 @@ int hawser_raft_io_start_admin(struct raft_io* io, const char* options);
  * raft_uv writes its log to segment files, which it prepares in advance. With both versions of
  * libraft, a server leaves its cluster in these cases:
  * - A write of its log, its term or its vote fails.
- * - It cannot close a segment.
- * - It cannot truncate its log, as on a full disk. raft_uv does not report that, so the server
- *   first waits a minute for the result, and writes nothing meanwhile.
+ * - It cannot close a segment, or has no room to truncate its log.
  * - It has no free descriptor when it stores a term or a vote, or completes its leader's snapshot.
  * - The kernel refuses to begin a write (io_submit). raft_close may then never finish inside
  *   raft_uv, so do not wait for it without a time limit.

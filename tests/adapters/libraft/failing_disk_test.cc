@@ -14,6 +14,7 @@
 #include "absl/base/config.h"
 #include "absl/strings/match.h"
 #include "adapters/libraft/hawser_raft_io.h"
+#include "adapters/libraft/log_check.h"
 #include "gtest/gtest.h"
 #include "tests/adapters/libraft/raft_cluster.h"
 
@@ -139,12 +140,6 @@ class FailingDiskTest : public RaftClusterTest {
     };
   }
 
-  static void SpeedUpClock(RaftNode* node) {
-    static decltype(raft_io::time) usual;
-    usual = DiskOf(node->io())->time;
-    DiskOf(node->io())->time = [](raft_io* disk) { return 20 * usual(disk); };
-  }
-
   template <typename... Arguments>
   static int NoSpace(Arguments...) {
     return RAFT_NOSPACE;
@@ -249,14 +244,14 @@ TEST_F(FailingDiskTest, NextSegmentIsNotWrittenAfterAFailedWrite) {
   EXPECT_EQ(node->applied().size(), 2u);
 }
 
-// Calls the raft_io as a follower does that replaces the last entry. The append must not reach the
-// disk even for a moment, because a kill would leave it there.
-TEST_F(FailingDiskTest, AppendAfterAFailedTruncationIsNeverWritten) {
+// Calls the raft_io as a follower does that replaces the last entry.
+TEST_F(FailingDiskTest, AppendAfterAFailedTruncationIsNeitherConfirmedNorLoaded) {
   RaftNode* const node = StartAlone();
   Commit(node, 2, 1024 * kDiskKib);
   AwaitSecondSegment(node);
-  std::ifstream next_segment(node->directory() + "/open-2");
-  SpeedUpClock(node);
+  const std::string segment = node->directory() + "/open-2";
+  const std::string kept = node->directory() + "/kept";
+  std::filesystem::create_hard_link(segment, kept);
   std::string data = "replaces";
   raft_entry entry = {};
   entry.term = node->server()->current_term;
@@ -268,10 +263,15 @@ TEST_F(FailingDiskTest, AppendAfterAFailedTruncationIsNeverWritten) {
     const FileLimit limit(512 * kDiskKib);  // raft_uv copies the entries that remain.
     ASSERT_EQ(node->io()->truncate(node->io(), raft_last_index(node->server())), 0);
     ASSERT_EQ(node->io()->append(node->io(), &append, &entry, 1, done), 0);
-    ExpectWithdrawn(node, "cannot write the log: a truncation has been incomplete for a minute");
+    ExpectWithdrawn(node, "cannot truncate");
   }
-  EXPECT_EQ(next_segment.get(), 0);
   EXPECT_EQ(append.data, nullptr);
+  node->Stop();
+  // A kill right after the write would have left the segment with the append.
+  std::filesystem::rename(kept, segment);
+  const absl::Status after_kill = CheckLogBeforeStart(node->directory());
+  EXPECT_TRUE(absl::StrContains(after_kill.message(), "failed truncation")) << after_kill;
+  std::filesystem::remove(segment);
   ExpectRecovery(node);
   EXPECT_EQ(node->applied().size(), 3u);
 }
@@ -346,6 +346,12 @@ class StalledDiskTest : public FailingDiskTest {
   void AwaitRefusal(RaftNode* node) {
     raft_set_capacity_threshold(node->server(), kThresholdKib);
     EXPECT_TRUE(loop_.RunUntil([&] { return node->server()->capacity < kThresholdKib; }));
+  }
+
+  static void SpeedUpClock(RaftNode* node) {
+    static decltype(raft_io::time) usual;
+    usual = DiskOf(node->io())->time;
+    DiskOf(node->io())->time = [](raft_io* disk) { return 20 * usual(disk); };
   }
 
   static constexpr uint16_t kThresholdKib = 4096;

@@ -259,7 +259,8 @@ TEST_F(DirectoryCheckTest, MarkCountsInACopyWithoutLinks) {
 TEST_F(DirectoryCheckTest, FileOfTheProgramIsNoMark) {
   Closed(1, 10);
   Open(1);
-  const char* const names[] = {"mark-sweep.json", "mark-1", "mark-1-5.old", "mark-2027-01"};
+  const char* const names[] = {"mark-sweep.json", "mark-1", "mark-1-5.old", "mark-2027-01",
+                               "mark-after-1-05"};
   for (const char* name : names) Write(name, 0, directory_.Read("open-1"));
   EXPECT_FALSE(IsRefused());
   Write("mark-1-5", 0, "of an earlier segment");
@@ -292,6 +293,23 @@ TEST_F(DirectoryCheckTest, MarkedSegmentIsRefusedOnlyAfterATruncation) {
   EXPECT_FALSE(IsRefused());
   fs::remove(directory_.Path("0000000000000011-0000000000000020"));
   EXPECT_TRUE(IsRefused());
+}
+
+TEST_F(DirectoryCheckTest, MarkedAppendIsRefusedOnlyBehindOldEntries) {
+  Write("mark-after-3-8", 0, "");
+  Closed(1, 10);
+  Open(3);
+  Prepared(4);
+  EXPECT_FALSE(IsRefused());  // The truncation has not begun.
+  Open(4);
+  fs::remove(directory_.Path("open-3"));
+  EXPECT_TRUE(IsRefused("failed truncation"));
+  Closed(1, 7);
+  EXPECT_FALSE(IsRefused());
+  Open(3);
+  EXPECT_TRUE(IsRefused("failed truncation"));
+  ASSERT_TRUE(RemoveUnloadedFiles(directory_.Path(""), 1).ok());
+  EXPECT_FALSE(fs::exists(directory_.Path("mark-after-3-8")));
 }
 
 TEST_F(DirectoryCheckTest, InterruptedTruncationOfTheLastSegmentIsCompleted) {

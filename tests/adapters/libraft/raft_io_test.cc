@@ -142,6 +142,7 @@ TEST_F(RaftIoTest, TruncatedEntriesAreNotLoaded) {
   Store(3);
   ASSERT_EQ(io_.truncate(&io_, 2), 0);
   Store(1);
+  for (const std::string& name : directory_.Names()) EXPECT_NE(name.substr(0, 4), "mark") << name;
   Close();
   Open();
   EXPECT_EQ(Load().entries, 2u);
@@ -156,23 +157,6 @@ TEST_F(RaftIoTest, TruncationBeyondTheLogChangesNothing) {
   Close();
   Open();
   EXPECT_EQ(Load().entries, 3u);
-}
-
-TEST_F(RaftIoTest, SegmentCanGetTheNameOfATruncatedOne) {
-  Open();
-  Load();
-  Store(3);
-  Close();
-  Open();
-  Load();
-  ASSERT_EQ(io_.truncate(&io_, 1), 0);
-  Store(3);
-  StoreSnapshotOfFirstEntry();  // Closes the segment.
-  ASSERT_EQ(io_.truncate(&io_, 2), 0);
-  Store(1);
-  Close();
-  Open();
-  EXPECT_EQ(Load().entries, 2u);
 }
 
 // raft_uv alone would skip the old segment at the first start, and load it at the second.

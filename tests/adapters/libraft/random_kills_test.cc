@@ -43,6 +43,7 @@ struct History {
   std::atomic<int> closings_until_failure = 0;
   std::atomic<bool> has_injected = false;
   bool is_truncating = false;  // Until the next confirmed append or load.
+  bool is_full = false;        // Until the next load.
   int truncations = 0;
   int snapshots = 0;
   int installs = 0;
@@ -60,13 +61,14 @@ class RandomWriter {
     Open(directory, address);
     Load();
     history->is_truncating = false;
+    history->is_full = false;
     history->has_injected = false;
     const itimerval kill = {{}, {0, 1 + Below(200'000)}};
     setitimer(ITIMER_REAL, &kill, nullptr);
     const auto ignore = [](raft_io*, auto...) {};
     if (io_.start(&io_, 10, ignore, ignore) != 0) std::abort();
     for (int steps = Below(80); steps > 0 && !has_failed(); --steps) Step();
-    if (has_failed() && !is_full_ && !history->has_injected) {
+    if (has_failed() && !history->is_full && !history->has_injected) {
       std::cerr << hawser_raft_io_failure(&io_) << "\n";
       _exit(kFalseAlarm);
     }
@@ -94,8 +96,11 @@ class RandomWriter {
     fsm_.version = 1;
     const int status = raft_init(&server_, &io_, &fsm_, 1, address.c_str());
     if (status != 0) std::cerr << raft_errmsg(&server_) << "\n";
-    const bool names_overlap = status != 0 && absl::StrContains(raft_errmsg(&server_), "overlaps");
-    if (names_overlap && history->is_truncating) _exit(kNotLoaded);
+    const auto names = [&](const char* reason) {
+      return status != 0 && absl::StrContains(raft_errmsg(&server_), reason);
+    };
+    const bool has_cause = names("overlaps") || (history->is_full && names("failed truncation"));
+    if (has_cause && history->is_truncating) _exit(kNotLoaded);
     if (status != 0) _exit(status == RAFT_CORRUPT ? kRefused : kFalseAlarm);
     raft_configuration_add(&server_.configuration, 1, address.c_str(), RAFT_VOTER);
   }
@@ -183,7 +188,7 @@ class RandomWriter {
   // Lets raft_uv create no further segment.
   void FillDisk() {
     ++history->full_disks;
-    is_full_ = true;
+    history->is_full = true;
     std::signal(SIGXFSZ, SIG_IGN);
     const rlimit limit = {kSegmentBytes - 4096, RLIM_INFINITY};
     setrlimit(RLIMIT_FSIZE, &limit);
@@ -202,7 +207,6 @@ class RandomWriter {
   raft server_ = {};
   raft_index last_ = 0;
   std::map<raft_index, raft_term> terms_;
-  bool is_full_ = false;
   raft_io_append append_ = {};
   std::vector<std::vector<std::vector<raft_index>>> written_;
   raft_io_snapshot_put put_ = {};

@@ -20,6 +20,7 @@ class StalledDisk {
     instance = this;
     disk_->append = [](raft_io*, raft_io_append* request, const raft_entry* entries, unsigned n,
                        raft_io_append_cb callback) {
+      instance->bytes_before_last_ = instance->bytes_;
       for (unsigned i = 0; i < n; ++i) instance->bytes_ += entries[i].buf.len;
       instance->writes_.emplace_back(
           [=] { EXPECT_EQ(instance->append_(instance->disk_, request, entries, n, callback), 0); });
@@ -32,6 +33,7 @@ class StalledDisk {
   }
 
   size_t bytes() const { return bytes_; }
+  size_t bytes_before_last() const { return bytes_before_last_; }
 
  private:
   static inline StalledDisk* instance = nullptr;
@@ -40,6 +42,7 @@ class StalledDisk {
   const decltype(raft_io::append) append_;
   std::vector<std::function<void()>> writes_;
   size_t bytes_ = 0;
+  size_t bytes_before_last_ = 0;
 };
 
 class StalledFollowerTest : public RaftClusterTest {
@@ -75,6 +78,11 @@ class StalledFollowerTest : public RaftClusterTest {
       }
       EXPECT_EQ(follower->leader(), leader->id());
       bytes = disk.bytes();
+#ifdef HAWSER_LIBRAFT_0_22
+      // This leader repeats all unconfirmed entries in one append, and one append that is larger
+      // than all that waits passes on top of the limit (Transport::Charge).
+      if (bytes - disk.bytes_before_last() > kMiB) bytes = disk.bytes_before_last();
+#endif
     }
     EXPECT_TRUE(loop_.RunUntil([&] { return follower->applied().size() == commands_.size(); }));
     EXPECT_TRUE(follower->applied() == commands_);
