@@ -269,7 +269,7 @@ TEST_F(FailingDiskTest, AppendAfterAFailedTruncationIsNeitherConfirmedNorLoaded)
   node->Stop();
   // A kill right after the write would have left the segment with the append.
   std::filesystem::rename(kept, segment);
-  const absl::Status after_kill = CheckLogBeforeStart(node->directory());
+  const absl::Status after_kill = CheckLogBeforeStart(node->directory()).status();
   EXPECT_TRUE(absl::StrContains(after_kill.message(), "failed truncation")) << after_kill;
   std::filesystem::remove(segment);
   ExpectRecovery(node);

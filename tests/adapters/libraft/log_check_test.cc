@@ -171,9 +171,12 @@ class DirectoryCheckTest : public testing::Test {
     directory_.Write(name, content);
     fs::last_write_time(directory_.Path(name), now_ - std::chrono::milliseconds(age_ms));
   }
-  void Closed(int first, int last, int age_ms = 60000) {
+  // By default, the segment is one batch, like the copy that a truncation makes.
+  void Closed(int first, int last, int age_ms = 60000, int entries_of_later_batches = 0) {
+    std::string content(64, '\1');
+    StoreLittle<uint64_t>(last - first + 1 - entries_of_later_batches, &content[16]);
     Write(absl::StrCat(absl::Dec(first, absl::kZeroPad16), "-", absl::Dec(last, absl::kZeroPad16)),
-          age_ms, "entries");
+          age_ms, content);
   }
   void Closed(const Ranges& ranges) {
     for (const auto& [first, last] : ranges) Closed(first, last);
@@ -295,6 +298,17 @@ TEST_F(DirectoryCheckTest, MarkedSegmentIsRefusedOnlyAfterATruncation) {
   EXPECT_TRUE(IsRefused());
 }
 
+TEST_F(DirectoryCheckTest, AppendMarkIsALinkIfItCanBe) {
+  AppendMark file(directory_.Path(""), 0, 5);
+  EXPECT_EQ(directory_.Read("mark-after-0-5"), "");
+  Write("metadata1", 0, "term");
+  AppendMark link(directory_.Path(""), 3, 8);
+  EXPECT_TRUE(fs::equivalent(directory_.Path("mark-after-3-8"), directory_.Path("metadata1")));
+  EXPECT_EQ(directory_.Names().size(), 3u);
+  EXPECT_TRUE(file.Remove().ok() && link.Remove().ok());
+  EXPECT_EQ(directory_.Names().size(), 1u);
+}
+
 TEST_F(DirectoryCheckTest, MarkedAppendIsRefusedOnlyBehindOldEntries) {
   Write("mark-after-3-8", 0, "");
   Closed(1, 10);
@@ -388,6 +402,12 @@ TEST_F(DirectoryCheckTest, AnyOtherOverlapIsRefused) {
     EXPECT_TRUE(IsRefused("overlaps")) << testing::PrintToString(ranges);
     Clear();
   }
+}
+
+TEST_F(DirectoryCheckTest, PairWithoutTheCopyOfATruncationIsRefused) {
+  Closed(1, 10);
+  Closed(1, 5, 0, 2);
+  EXPECT_TRUE(IsRefused("0001-0000000000000005 overlaps 0000000000000001-0000000000000010"));
 }
 
 TEST_F(DirectoryCheckTest, PairIsRefusedIfItsTimesDoNotFitATruncation) {

@@ -174,6 +174,7 @@ TEST_F(RaftIoTest, KillDuringATruncationLosesNoLaterEntry) {
   std::filesystem::rename(directory_.Path("copy"), old_segment);
 
   Open();
+  EXPECT_TRUE(Logged("removed the obsolete ones: 0000000000000001-0000000000000003"));
   EXPECT_EQ(Load().entries, 2u);
   Store(3);
   Close();
