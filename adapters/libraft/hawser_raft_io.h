@@ -63,10 +63,10 @@
  * raft_start removes the segments that an interrupted installation of a snapshot has left.
  *
  * A kill during a truncation can leave two segments that overlap. raft_init deletes the longer one
- * if they are the last closed segments, the shorter one is not older, and all open segments with
- * entries are newer still. If the snapshot has all entries of overlapping segments, raft_init
- * deletes them and the earlier ones. It logs what it has deleted. It refuses any other overlap,
- * even in the rare case that the log is sound.
+ * if they are the last closed segments, the shorter one is a single batch and not older, and all
+ * open segments with entries are newer still. If the snapshot has all entries of overlapping
+ * segments, raft_init deletes them and the earlier ones. It logs what it has deleted. It refuses
+ * any other overlap, even in the rare case that the log is sound.
  *
  * If a truncation fails, as on a full disk, raft_uv stores the next append at wrong indexes. The
  * adapter removes that append before it is confirmed. In case of a kill before that removal, the
@@ -78,8 +78,8 @@
  *   the files. It can miss a segment that was left open within the last seconds of writing, if a
  *   truncation or a snapshot followed, unless the server has reported that failure. Without a
  *   mark, it also misses the append after a failed truncation.
- * - If a server with a mark-after file has run over the stock transport and was killed, the check
- *   can refuse a sound log.
+ * - If the stock transport has used a directory that still has a mark-after file, and its process
+ *   was killed, the check can refuse a sound log.
  * - In a copy of a killed server's directory that has lost the times or the links of the files, the
  *   check can miss damage, or in rare cases refuse a sound log.
  * - After a kill, the check can also refuse a sound log if the clock was set back while the disk

@@ -410,6 +410,14 @@ TEST_F(DirectoryCheckTest, PairWithoutTheCopyOfATruncationIsRefused) {
   EXPECT_TRUE(IsRefused("0001-0000000000000005 overlaps 0000000000000001-0000000000000010"));
 }
 
+TEST_F(DirectoryCheckTest, UnreadableCopyIsAnErrorButNoDamage) {
+  Closed(1, 10);
+  fs::create_directory(directory_.Path("0000000000000001-0000000000000005"));
+  std::string error;
+  EXPECT_NE(InitServer(directory_.Path(""), &error), 0);
+  EXPECT_TRUE(absl::StartsWith(error, "io: cannot read the segment ")) << error;
+}
+
 TEST_F(DirectoryCheckTest, PairIsRefusedIfItsTimesDoNotFitATruncation) {
   Closed(1, 5, 1000);
   Closed(1, 10, 0);
