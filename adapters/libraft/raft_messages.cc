@@ -333,6 +333,20 @@ absl::Status RaftMessageOfView(const MessageView& view, const char* address,
   }
 }
 
+std::optional<MessageView> SplitBeforeChange(MessageView* message) {
+  if (message->type != MessageType::kApp) return std::nullopt;
+  for (size_t i = 1; i < message->entries.size(); ++i) {
+    if (static_cast<int>(message->entries[i].type) + RAFT_COMMAND != RAFT_CHANGE) continue;
+    MessageView before = *message;
+    before.entries = message->entries.first(i);
+    message->index += i;
+    message->log_term = before.entries.back().term;
+    message->entries.remove_prefix(i);
+    return before;
+  }
+  return std::nullopt;
+}
+
 void FreeRaftMessage(raft_message* message) {
   if (message->type == RAFT_IO_APPEND_ENTRIES && message->append_entries.n_entries > 0) {
     raft_free(message->append_entries.entries[0].batch);

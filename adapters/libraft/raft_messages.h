@@ -23,6 +23,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -61,6 +62,10 @@ absl::Status ViewOfRaftMessage(raft_id from, const raft_message& message, unsign
 // error, nothing is allocated. An append commits nothing after its last entry.
 // Errors: InvalidArgument (not a message of libraft), ResourceExhausted.
 absl::Status RaftMessageOfView(const MessageView& view, const char* address, raft_message* message);
+
+// If `message` is an append with a change of members after its first entry, removes the entries
+// before that change, and returns them as an append of their own.
+std::optional<MessageView> SplitBeforeChange(MessageView* message);
 
 // Frees the memory of a message from RaftMessageOfView that was not passed to libraft.
 void FreeRaftMessage(raft_message* message);

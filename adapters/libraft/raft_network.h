@@ -136,6 +136,7 @@ class RaftNetwork final : public RaftHandler {
   void LogDropped(NodeId from, absl::string_view what, absl::string_view why);
   // Handles a call to kLargeEntryEndpoint.
   absl::StatusOr<CallContent> OnLargeEntry(NodeId from, absl::string_view request);
+  void Receive(NodeId from, GroupId group, const MessageView& view);
   void ReceiveAppend(raft_message* message, MemoryCharge charge);
   // Takes the memory of `message`, a snapshot that an earlier release has sent as one message.
   void ReceiveSnapshotInMessage(const raft_message& message);

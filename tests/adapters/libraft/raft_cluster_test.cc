@@ -5,6 +5,7 @@
 #include <string>
 
 #include "gtest/gtest.h"
+#include "tests/support/loopback_address.h"
 
 namespace hawser::libraft {
 namespace {
@@ -318,6 +319,40 @@ TEST_F(RaftClusterTest, AddedServerAppliesAllCommands) {
   }
   Commit(leader, 5);
   ExpectAllApplied();
+}
+
+// The follower gets two changes of members in the middle of the append with which it catches up.
+TEST_F(RaftClusterTest, ServerThatHasCaughtUpOnChangesOfMembersCanMakeOne) {
+  MakeCluster({});
+  RaftNode* const leader = AwaitLeader();
+  ASSERT_NE(leader, nullptr);
+  const auto add_spare = [&](RaftNode* by, raft_id id) {
+    raft_change change{};
+    const auto done = [](raft_change* ended, int status) {
+      EXPECT_EQ(status, 0);
+      ended->data = ended;
+    };
+    ASSERT_EQ(raft_add(by->server(), &change, id, NewLoopbackAddress().c_str(), done), 0);
+    ASSERT_TRUE(loop_.RunUntil([&] { return change.data != nullptr; }));
+  };
+  RaftNode* const follower = FollowerOf(leader);
+  follower->Stop();
+  for (const raft_id id : {4, 5}) {
+    Commit(leader, 2);
+    add_spare(leader, id);
+  }
+  leader->Stop();  // Its queue has the appends one by one.
+  follower->Start();
+  RaftNode* const third = AwaitLeader();
+  ASSERT_NE(third, nullptr);
+  Commit(third, 1);
+  ExpectAllApplied();
+  struct raft_transfer transfer {};
+  const auto done = [](struct raft_transfer* ended) { ended->data = ended; };
+  ASSERT_EQ(raft_transfer(third->server(), &transfer, follower->id(), done), 0);
+  ASSERT_TRUE(loop_.RunUntil([&] { return transfer.data != nullptr && follower->leads(); }));
+  Commit(follower, 1);
+  add_spare(follower, 6);
 }
 
 // A follower that lost its data, and needs entries that the leader has deleted, gets a snapshot of

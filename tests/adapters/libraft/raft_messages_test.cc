@@ -302,6 +302,32 @@ TEST(RaftMessagesTest, CommitIndexIsLimitedToTheLastEntryAtBothEnds) {
   }
 }
 
+TEST(RaftMessagesTest, SplitLetsEachChangeOfMembersBeginAnAppend) {
+  raft_entry entries[6] = {};
+  for (raft_term i = 0; i < 6; ++i) entries[i] = {21 + i, RAFT_COMMAND, {}, nullptr};
+  for (const int i : {0, 3, 4}) entries[i].type = RAFT_CHANGE;
+  raft_message sent{};
+  sent.type = RAFT_IO_APPEND_ENTRIES;
+  sent.append_entries = Append(10, entries, 6);
+  sent.append_entries.prev_log_term = 20;
+  sent.append_entries.leader_commit = 15;
+  ViewParts parts;
+  MessageView rest;
+  ASSERT_TRUE(ViewOfRaftMessage(kSender, sent, 6, &parts, &rest).ok());
+  const auto describe = [](const MessageView& view) {
+    raft_message received{};
+    EXPECT_TRUE(RaftMessageOfView(view, kAddress, &received).ok());
+    const raft_append_entries append = received.append_entries;
+    FreeRaftMessage(&received);
+    return absl::StrCat(append.n_entries, " after ", append.prev_log_index, " of term ",
+                        append.prev_log_term, ", commit ", append.leader_commit);
+  };
+  EXPECT_EQ(describe(SplitBeforeChange(&rest).value()), "3 after 10 of term 20, commit 13");
+  EXPECT_EQ(describe(SplitBeforeChange(&rest).value()), "1 after 13 of term 23, commit 14");
+  EXPECT_FALSE(SplitBeforeChange(&rest).has_value());
+  EXPECT_EQ(describe(rest), "2 after 14 of term 24, commit 15");
+}
+
 // libraft does not validate messages, so the adapter must refuse malformed ones from a peer.
 TEST(RaftMessagesTest, MalformedMessagesAreRefusedWithoutLeaks) {
   raft_message message{};
