@@ -43,6 +43,10 @@ void* CopyOf(absl::string_view bytes) {
   return copy;
 }
 
+bool IsChange(const EntryView& entry) {
+  return static_cast<int>(entry.type) + RAFT_COMMAND == RAFT_CHANGE;
+}
+
 // Returns the commit index of `append`, but at most the index of its last entry.
 //
 // libraft 0.15 always sends its log up to the end, and a follower relies on that: it commits all
@@ -333,10 +337,15 @@ absl::Status RaftMessageOfView(const MessageView& view, const char* address,
   }
 }
 
+bool BeginsWithChange(const MessageView& message) {
+  return message.type == MessageType::kApp && !message.entries.empty() &&
+         IsChange(message.entries.front());
+}
+
 std::optional<MessageView> SplitBeforeChange(MessageView* message) {
   if (message->type != MessageType::kApp) return std::nullopt;
   for (size_t i = 1; i < message->entries.size(); ++i) {
-    if (static_cast<int>(message->entries[i].type) + RAFT_COMMAND != RAFT_CHANGE) continue;
+    if (!IsChange(message->entries[i])) continue;
     MessageView before = *message;
     before.entries = message->entries.first(i);
     message->index += i;

@@ -63,6 +63,9 @@ absl::Status ViewOfRaftMessage(raft_id from, const raft_message& message, unsign
 // Errors: InvalidArgument (not a message of libraft), ResourceExhausted.
 absl::Status RaftMessageOfView(const MessageView& view, const char* address, raft_message* message);
 
+// True if `message` is an append whose first entry is a change of members.
+bool BeginsWithChange(const MessageView& message);
+
 // If `message` is an append with a change of members after its first entry, removes the entries
 // before that change, and returns them as an append of their own.
 std::optional<MessageView> SplitBeforeChange(MessageView* message);

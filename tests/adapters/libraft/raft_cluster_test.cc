@@ -321,25 +321,36 @@ TEST_F(RaftClusterTest, AddedServerAppliesAllCommands) {
   ExpectAllApplied();
 }
 
+class MemberChangeTest : public RaftClusterTest {
+ protected:
+  void TearDown() override { nodes_.clear(); }  // libraft may still hold the requests.
+
+  void BeginAddingSpare(RaftNode* leader, raft_id id) {
+    change_ = {};
+    const auto done = [](raft_change* ended, int status) {
+      if (status == 0) ended->data = ended;
+    };
+    ASSERT_EQ(raft_add(leader->server(), &change_, id, NewLoopbackAddress().c_str(), done), 0);
+  }
+  void AddSpare(RaftNode* leader, raft_id id) {
+    ASSERT_NO_FATAL_FAILURE(BeginAddingSpare(leader, id));
+    ASSERT_TRUE(loop_.RunUntil([&] { return change_.data != nullptr; }));
+  }
+
+  raft_change change_ = {};
+  struct raft_transfer transfer_ = {};
+};
+
 // The follower gets two changes of members in the middle of the append with which it catches up.
-TEST_F(RaftClusterTest, ServerThatHasCaughtUpOnChangesOfMembersCanMakeOne) {
+TEST_F(MemberChangeTest, ServerThatHasCaughtUpOnChangesCanMakeOne) {
   MakeCluster({});
   RaftNode* const leader = AwaitLeader();
   ASSERT_NE(leader, nullptr);
-  const auto add_spare = [&](RaftNode* by, raft_id id) {
-    raft_change change{};
-    const auto done = [](raft_change* ended, int status) {
-      EXPECT_EQ(status, 0);
-      ended->data = ended;
-    };
-    ASSERT_EQ(raft_add(by->server(), &change, id, NewLoopbackAddress().c_str(), done), 0);
-    ASSERT_TRUE(loop_.RunUntil([&] { return change.data != nullptr; }));
-  };
   RaftNode* const follower = FollowerOf(leader);
   follower->Stop();
   for (const raft_id id : {4, 5}) {
     Commit(leader, 2);
-    add_spare(leader, id);
+    ASSERT_NO_FATAL_FAILURE(AddSpare(leader, id));
   }
   leader->Stop();  // Its queue has the appends one by one.
   follower->Start();
@@ -347,13 +358,31 @@ TEST_F(RaftClusterTest, ServerThatHasCaughtUpOnChangesOfMembersCanMakeOne) {
   ASSERT_NE(third, nullptr);
   Commit(third, 1);
   ExpectAllApplied();
-  struct raft_transfer transfer {};
+#ifdef HAWSER_LIBRAFT_0_22
+  EXPECT_EQ(follower->server()->configuration_committed.n, 5u);  // Its snapshots get these members.
+#endif
   const auto done = [](struct raft_transfer* ended) { ended->data = ended; };
-  ASSERT_EQ(raft_transfer(third->server(), &transfer, follower->id(), done), 0);
-  ASSERT_TRUE(loop_.RunUntil([&] { return transfer.data != nullptr && follower->leads(); }));
+  ASSERT_EQ(raft_transfer(third->server(), &transfer_, follower->id(), done), 0);
+  ASSERT_TRUE(loop_.RunUntil([&] { return transfer_.data != nullptr && follower->leads(); }));
   Commit(follower, 1);
-  add_spare(follower, 6);
+  AddSpare(follower, 6);
 }
+
+#ifdef HAWSER_LIBRAFT_0_22
+// The append with the second change is the first one to tell that the first change is committed.
+TEST_F(MemberChangeTest, FollowerSeesAChangeCommittedBeforeTheNextOne) {
+  MakeCluster({});
+  RaftNode* const leader = AwaitLeader();
+  ASSERT_NE(leader, nullptr);
+  Commit(leader, 1);
+  ExpectAllApplied();
+  ASSERT_NO_FATAL_FAILURE(AddSpare(leader, 4));
+  BeginAddingSpare(leader, 5);
+  const raft* const follower = FollowerOf(leader)->server();
+  ASSERT_TRUE(loop_.RunUntil([&] { return follower->configuration.n == 5; }));
+  EXPECT_GE(follower->configuration_committed.n, 4u);
+}
+#endif
 
 // A follower that lost its data, and needs entries that the leader has deleted, gets a snapshot of
 // several megabytes. Heartbeats overtake the snapshot, and the follower rejects them.

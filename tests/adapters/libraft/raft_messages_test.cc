@@ -326,6 +326,9 @@ TEST(RaftMessagesTest, SplitLetsEachChangeOfMembersBeginAnAppend) {
   EXPECT_EQ(describe(SplitBeforeChange(&rest).value()), "1 after 13 of term 23, commit 14");
   EXPECT_FALSE(SplitBeforeChange(&rest).has_value());
   EXPECT_EQ(describe(rest), "2 after 14 of term 24, commit 15");
+  EXPECT_TRUE(BeginsWithChange(rest));
+  rest.entries.remove_prefix(1);
+  EXPECT_FALSE(BeginsWithChange(rest));
 }
 
 // libraft does not validate messages, so the adapter must refuse malformed ones from a peer.
