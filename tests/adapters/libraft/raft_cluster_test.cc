@@ -377,7 +377,7 @@ TEST_F(MemberChangeTest, FollowerSeesAChangeCommittedBeforeTheNextOne) {
   Commit(leader, 1);
   ExpectAllApplied();
   ASSERT_NO_FATAL_FAILURE(AddSpare(leader, 4));
-  BeginAddingSpare(leader, 5);
+  ASSERT_NO_FATAL_FAILURE(BeginAddingSpare(leader, 5));
   const raft* const follower = FollowerOf(leader)->server();
   ASSERT_TRUE(loop_.RunUntil([&] { return follower->configuration.n == 5; }));
   EXPECT_GE(follower->configuration_committed.n, 4u);
