@@ -36,10 +36,10 @@
  * libraft's next tick. That wait of up to 100 ms remains for the first write of a term, and if a
  * round trip takes longer than a tick.
  *
- * A follower of libraft 0.22 misses the commit of a change of members that arrives together with
- * other entries or commits, so the adapter passes such an append in parts. If a server has just
- * restarted, and the log has two changes that no snapshot covers, libraft can still store earlier
- * members in a snapshot.
+ * A follower of libraft 0.22 misses the commit of a change of members if other new entries precede
+ * the change in its append, or if the next change arrives with that commit. The adapter therefore
+ * passes such appends in parts. If a server has just restarted, and the log has two changes that no
+ * snapshot covers, libraft can still store earlier members in a snapshot.
  *
  * Disks. A leader of libraft 0.22 refuses entries with RAFT_NOSPACE while a majority has reserved
  * less than raft_set_capacity_threshold. Each follower applies its own threshold, from the time at
