@@ -71,7 +71,8 @@
  * if they are the last closed segments, the shorter one is a single batch and not older, and all
  * open segments with entries are newer still. If the snapshot has all entries of overlapping
  * segments, raft_init deletes them and the earlier ones. It logs what it has deleted. It refuses
- * any other overlap, even in the rare case that the log is sound.
+ * any other overlap, even in the rare case that the log is sound. Never copy a segment into the
+ * directory: if it looks like such a shorter one, raft_init deletes the sound segment.
  *
  * If a truncation fails, as on a full disk, raft_uv stores the next append at wrong indexes. The
  * adapter removes that append before it is confirmed. In case of a kill before that removal, the
