@@ -12,7 +12,30 @@ const sendBatchBytes = 16 << 20
 // It never blocks, and copies the messages, so the batch can be used again. It allocates nothing for
 // each message. Returns nil if all were accepted, and otherwise the result of each.
 func (n *Node) SendBatch(batch []Envelope) []error {
-	return n.sendParcels(len(batch), func(i int) parcel { return batch[i].parcel() })
+	results := batchResults{count: len(batch)}
+	for begin := 0; begin < len(batch); {
+		if err := n.checkMessage(batch[begin].parcel()); err != nil {
+			results.set(begin, err)
+			begin++
+			continue
+		}
+		end, bytes := begin+1, batch[begin].parcel().size()
+		for ; end < len(batch) && n.fits(batch[end].parcel()); end++ {
+			size := batch[end].parcel().size()
+			if bytes+size > sendBatchBytes {
+				break
+			}
+			bytes += size
+		}
+		b := newBuffer(bytes)
+		for i := begin; i < end; i++ {
+			b.addMessage(batch[i].parcel())
+		}
+		b.sendRecords(n, begin, &results)
+		b.free()
+		begin = end
+	}
+	return results.each
 }
 
 // batchResults has the results of a batch, and needs no memory until a message is refused.
@@ -29,34 +52,6 @@ func (r *batchResults) set(position int, err error) {
 		r.each = make([]error, r.count)
 	}
 	r.each[position] = err
-}
-
-// sendParcels sends the count messages that at returns, with as few calls of the library as possible.
-func (n *Node) sendParcels(count int, at func(position int) parcel) []error {
-	results := batchResults{count: count}
-	for begin := 0; begin < count; {
-		if err := n.checkMessage(at(begin)); err != nil {
-			results.set(begin, err)
-			begin++
-			continue
-		}
-		end, bytes := begin+1, at(begin).size()
-		for ; end < count && n.fits(at(end)); end++ {
-			size := at(end).size()
-			if bytes+size > sendBatchBytes {
-				break
-			}
-			bytes += size
-		}
-		b := newBuffer(bytes)
-		for i := begin; i < end; i++ {
-			b.addMessage(at(i))
-		}
-		b.sendRecords(n, begin, &results)
-		b.free()
-		begin = end
-	}
-	return results.each
 }
 
 // sendRecords passes all records to Hawser, and stores their results from position on.

@@ -162,7 +162,7 @@ func TestSnapshotInFileKeepsUnknownFields(t *testing.T) {
 func TestEachMessageOfBatchHasItsOwnResult(t *testing.T) {
 	arrived := make(chan *Message, 2)
 	from := create(t, 1, Handler{}, roomy)
-	connect(t, from, 2, Handler{Message: func(_, _ uint64, m *Message) { arrived <- m }})
+	connect(t, from, 2, Handler{Envelope: func(e *Envelope) { arrived <- &e.Message }})
 	batch := oneForEachGroup(6, 3)
 	batch[0].Message.Entries = []Entry{{Data: []byte("first")}}
 	batch[0].Unknown.Entries = [][]byte{{0x32, 1, 'c'}}

@@ -67,9 +67,8 @@ type Call struct {
 	// reason, and otherwise 0. Valid after Done.
 	OtherNode uint64
 
-	node        *Node
-	id          C.uint64_t
-	contentLost bool // Err is the error of the transfer of the content.
+	node *Node
+	id   C.uint64_t
 }
 
 // Go sends a request and returns without waiting for the response. Without a timeout (0), the call

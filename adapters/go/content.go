@@ -45,30 +45,10 @@ type ContentTimeouts struct {
 // be made to a node at a time.
 func (n *Node) CallWithContent(ctx context.Context, node uint64, endpoint string, request []byte,
 	content io.Reader, timeouts ContentTimeouts) ([]byte, error) {
-	call, err := n.callWithContent(ctx, &contentCall{node, endpoint, request, unknownSize, timeouts},
-		content)
-	if err != nil {
+	if err := n.checkRequest(endpoint, len(request)); err != nil {
 		return nil, err
 	}
-	return call.Response, call.Err
-}
-
-// contentCall has the arguments of a call with content.
-type contentCall struct {
-	node     uint64
-	endpoint string
-	request  []byte
-	size     int64
-	timeouts ContentTimeouts
-}
-
-// callWithContent returns a call that has ended, or the reason for which it has given up the call.
-func (n *Node) callWithContent(ctx context.Context, c *contentCall, content io.Reader,
-) (*Call, error) {
-	if err := n.checkRequest(c.endpoint, len(c.request)); err != nil {
-		return nil, err
-	}
-	if c.timeouts.Stall < 0 || c.timeouts.Response < 0 {
+	if timeouts.Stall < 0 || timeouts.Response < 0 {
 		return nil, errNegativeTimeout()
 	}
 	if err := ctx.Err(); err != nil {
@@ -79,19 +59,17 @@ func (n *Node) callWithContent(ctx context.Context, c *contentCall, content io.R
 		return nil, err
 	}
 	call, tag := n.newCall()
-	b := newBuffer(requestOffset(c.endpoint) + padded(len(c.request)))
-	b.addCall(c.node, tag, c.endpoint, c.request, Bulk, c.timeouts.Response)
-	err = source.start(b, c.timeouts.Stall)
+	b := newBuffer(requestOffset(endpoint) + padded(len(request)))
+	b.addCall(node, tag, endpoint, request, Bulk, timeouts.Response)
+	err = source.start(b, timeouts.Stall)
 	b.free()
 	if err != nil {
 		n.failCall(tag, err)
 		<-call.Done
-		return call, nil
-	}
-	if err := source.run(ctx, content, c.size, call.Done); err != nil {
+	} else if err := source.run(ctx, content, unknownSize, call.Done); err != nil {
 		return nil, err
 	}
-	return call, nil
+	return call.Response, call.Err
 }
 
 // handleContentCall passes a request with content to the function of its endpoint.

@@ -109,30 +109,6 @@ func TestCallWithContentEndsWithEachTimeout(t *testing.T) {
 	}
 }
 
-func TestCallWithDataFailsUnlessDataHasItsSize(t *testing.T) {
-	a, _, _ := contentPair(t)
-	_, err := a.CallWithData(soon(t), 2, "put", nil, strings.NewReader("x"), 2)
-	if !errors.Is(err, io.ErrUnexpectedEOF) {
-		t.Error(err)
-	}
-}
-
-func TestFailedTransferOfCallWithDataIsSnapshotError(t *testing.T) {
-	a, _, requests := contentPair(t)
-	data, writer := io.Pipe()
-	defer writer.Close()
-	ended := inBackground(func() error {
-		_, err := a.CallWithData(soon(t), 2, "put", nil, data, 1)
-		return err
-	})
-	defer receive(t, requests).Respond(nil)
-	a.RemovePeer(2)
-	err := receive(t, ended)
-	if _, isLost := err.(*SnapshotError); !isLost {
-		t.Error(err)
-	}
-}
-
 func TestEndOfDescriptorIsNotEndOfContent(t *testing.T) {
 	a, _, requests := contentPair(t)
 	content, writer := io.Pipe()

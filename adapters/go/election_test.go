@@ -124,22 +124,14 @@ func TestSetMembersRefusesWrongListsAndStoppedNode(t *testing.T) {
 	}
 }
 
-func TestVoterCampaignsAfterReportLostLeader(t *testing.T) {
+func TestEvidenceNamesTheProcessThatHasResigned(t *testing.T) {
 	leader := newWitness(t, 1)
-	second := newWitness(t, 2, leader)
-	third := newWitness(t, 3, leader, second)
+	voter := newWitness(t, 2, leader)
 	leader.Resign()
 	leader.Close()
-	for _, voter := range []*witness{second, third} {
-		heard := receive(t, voter.findings)
-		lost := receive(t, voter.findings)
-		if heard.evidence != EvidenceHeard || lost != (finding{EvidenceStopped, heard.incarnation}) {
-			t.Fatalf("the evidence is %v, and then %v", heard, lost)
-		}
-		voter.ReportLostLeader(LostLeader{Group: 7, Leader: 1, Incarnation: lost.incarnation,
-			Term: 4, LastLogTerm: 4, LastLogIndex: voter.id, Voters: []uint64{1, 2, 3}})
-	}
-	if got := receive(t, third.campaigns); got != [2]uint64{7, 4} {
-		t.Errorf("the group and the term of the campaign are %v", got)
+	heard := receive(t, voter.findings)
+	lost := receive(t, voter.findings)
+	if heard.evidence != EvidenceHeard || lost != (finding{EvidenceStopped, heard.incarnation}) {
+		t.Errorf("the evidence is %v, and then %v", heard, lost)
 	}
 }

@@ -17,17 +17,17 @@ var (
 	ErrStopped      = errors.New("hawser: the node has stopped")
 	ErrTooLarge     = errors.New("hawser: the message is too large")
 	ErrMalformed    = errors.New("hawser: the message is malformed")
-	// ErrDrained means that an operator has drained the stream to the peer. SendEnvelope, SendBatch
-	// and Call.Refusal report it. Send, SendAll and SendHeld return ErrStopped instead.
+	// ErrDrained means that an operator has drained the stream to the peer.
 	ErrDrained = errors.New("hawser: the stream to the node is drained")
 )
 
 // The kinds of errors of New, SetPeer and CheckFastElection, for errors.Is. The text of such an error
 // says what to change.
 var (
-	ErrOptions       = errors.New("hawser: the node cannot work with these options")
-	ErrListen        = errors.New("hawser: the node cannot listen")
-	ErrPeer          = errors.New("hawser: the peer cannot be set")
+	ErrOptions = errors.New("hawser: the node cannot work with these options")
+	ErrListen  = errors.New("hawser: the node cannot listen")
+	ErrPeer    = errors.New("hawser: the peer cannot be set")
+	// The loader refuses such a library by its SONAME, so no function returns this error.
 	ErrLibraryTooOld = errors.New("hawser: the library is too old for this package")
 )
 
@@ -71,12 +71,4 @@ func errorOf(result C.uint16_t) error {
 		return ErrTooLarge
 	}
 	return ErrMalformed
-}
-
-// drainedAsStopped returns the error that programs expect which do not know ErrDrained.
-func drainedAsStopped(err error) error {
-	if err == ErrDrained {
-		return ErrStopped
-	}
-	return err
 }

@@ -1,7 +1,6 @@
 package hawser_test
 
-// Programs tell errors apart by their type, with == and with errors.Is. These tests use only what
-// version 0.1 of the module has, and pass with it as well.
+// Programs tell errors apart by their type, with == and with errors.Is.
 
 import (
 	"context"
@@ -98,18 +97,18 @@ func (s *scene) call(node uint64, endpoint string) error {
 	return err
 }
 
-func (s *scene) callWithData(node uint64, endpoint string) error {
-	_, err := s.from.CallWithData(s.ctx, node, endpoint, nil, strings.NewReader("data"), 4)
+func (s *scene) callWithContent(node uint64, endpoint string) error {
+	_, err := s.from.CallWithContent(s.ctx, node, endpoint, nil, strings.NewReader("data"), hawser.ContentTimeouts{})
 	return err
 }
 
-func (s *scene) transferData(node uint64, data io.Reader, size int64) error {
-	_, err := s.from.CallWithData(s.ctx, node, "ok", nil, data, size)
+func (s *scene) transferContent(node uint64, data io.Reader) error {
+	_, err := s.from.CallWithContent(s.ctx, node, "ok", nil, data, hawser.ContentTimeouts{})
 	return err
 }
 
 func (s *scene) transferSnapshot(node uint64, data io.Reader, size int64) error {
-	return s.from.SendSnapshot(s.ctx, node, 0, &hawser.Message{Type: 7}, data, size)
+	return s.from.SendSnapshotEnvelope(s.ctx, &hawser.Envelope{Node: node, Message: hawser.Message{Type: 7}}, data, size)
 }
 
 func (s *scene) stopSender()   { s.from.Close() }
@@ -129,7 +128,8 @@ func expectKind(t *testing.T, name, kind string, operation func(*scene) error) {
 func TestErrorsOfSendKeepTheirKind(t *testing.T) {
 	s := newScene(t, t.TempDir())
 	expect := func(kind string, m hawser.Message) {
-		one, all := s.from.Send(m.To, 0, &m), s.from.SendAll(0, []hawser.Message{m})
+		e := hawser.Envelope{Node: m.To, Message: m}
+		one, all := s.from.SendEnvelope(&e), s.from.SendBatch([]hawser.Envelope{e})
 		if kindOf(one) != kind || len(all) != 1 || kindOf(all[0]) != kind {
 			t.Errorf("%v and %v instead of %s", one, all, kind)
 		}
@@ -144,7 +144,7 @@ func TestErrorsOfSendKeepTheirKind(t *testing.T) {
 
 func TestErrorsOfCallsKeepTheirKind(t *testing.T) {
 	for name, call := range map[string]func(*scene, uint64, string) error{
-		"Call": (*scene).call, "CallWithData": (*scene).callWithData} {
+		"Call": (*scene).call, "CallWithContent": (*scene).callWithContent} {
 		for endpoint, kind := range map[string]string{
 			"refuse": "CallError: request error", "fail": "CallError: server error",
 			"missing": "CallError: unknown endpoint",
@@ -203,31 +203,47 @@ func (e *endless) Read(to []byte) (int, error) {
 	return len(to), nil
 }
 
-func TestErrorsOfTransfersKeepTheirKind(t *testing.T) {
-	for name, transfer := range map[string]func(*scene, uint64, io.Reader, int64) error{
-		"SendSnapshot": (*scene).transferSnapshot, "CallWithData": (*scene).transferData} {
-		expect := func(what, kind string, node uint64, data io.Reader, size int64) {
-			expectKind(t, name+"/"+what, kind,
-				func(s *scene) error { return transfer(s, node, data, size) })
-		}
-		expect("unknown peer", "SnapshotError", 9, strings.NewReader("data"), 4)
-		expect("refused", "SnapshotError", 3, strings.NewReader("data"), 4)
-		expect("negative size", "SnapshotError", 2, strings.NewReader("data"), -1)
-		expect("short data", "wraps ErrUnexpectedEOF", 2, strings.NewReader("data"), 5)
-		expect("broken reader", "wraps errOfReader", 2, iotest.ErrReader(errOfReader), 4)
-		during := func(event, kind string, happen func(*scene)) {
-			expectKind(t, name+"/"+event, kind, func(s *scene) error {
-				return transfer(s, 2, &endless{func() { happen(s) }}, 1<<40)
-			})
-		}
-		during("context ends", "Canceled", (*scene).cancelCtx)
-		during("peer is removed", "SnapshotError", (*scene).removePeer)
-		err := transfer(newScene(t, ""), 2, strings.NewReader("data"), 4)
-		if kindOf(err) != "SnapshotError" {
-			t.Errorf("%s to a node without a directory: %q: %v", name, kindOf(err), err)
-		}
+func TestErrorsOfContentKeepTheirKind(t *testing.T) {
+	expect := func(what, kind string, node uint64, data io.Reader) {
+		expectKind(t, what, kind, func(s *scene) error { return s.transferContent(node, data) })
+	}
+	expect("unknown peer", "CallError: not sent", 9, strings.NewReader("data"))
+	expect("refused", "CallError: not sent", 3, strings.NewReader("data"))
+	expect("broken reader", "wraps errOfReader", 2, iotest.ErrReader(errOfReader))
+	expectKind(t, "context ends", "Canceled", func(s *scene) error {
+		return s.transferContent(2, &endless{s.cancelCtx})
+	})
+	expectKind(t, "peer is removed", "CallError: unavailable", func(s *scene) error {
+		const started = 32 << 20 // More than the sender buffers.
+		return s.transferContent(2, io.MultiReader(io.LimitReader(&endless{}, started), &endless{s.removePeer}))
+	})
+	err := newScene(t, "").transferContent(2, strings.NewReader("data"))
+	if !strings.HasPrefix(kindOf(err), "CallError") {
+		t.Errorf("to a node without a directory: %q: %v", kindOf(err), err)
+	}
+}
+
+func TestErrorsOfSnapshotsKeepTheirKind(t *testing.T) {
+	expect := func(what, kind string, node uint64, data io.Reader, size int64) {
+		expectKind(t, what, kind, func(s *scene) error { return s.transferSnapshot(node, data, size) })
+	}
+	expect("unknown peer", "SnapshotError", 9, strings.NewReader("data"), 4)
+	expect("refused", "SnapshotError", 3, strings.NewReader("data"), 4)
+	expect("negative size", "SnapshotError", 2, strings.NewReader("data"), -1)
+	expect("short data", "wraps ErrUnexpectedEOF", 2, strings.NewReader("data"), 5)
+	expect("broken reader", "wraps errOfReader", 2, iotest.ErrReader(errOfReader), 4)
+	during := func(event, kind string, happen func(*scene)) {
+		expectKind(t, event, kind, func(s *scene) error {
+			return s.transferSnapshot(2, &endless{func() { happen(s) }}, 1<<40)
+		})
+	}
+	during("context ends", "Canceled", (*scene).cancelCtx)
+	during("peer is removed", "SnapshotError", (*scene).removePeer)
+	err := newScene(t, "").transferSnapshot(2, strings.NewReader("data"), 4)
+	if kindOf(err) != "SnapshotError" {
+		t.Errorf("to a node without a directory: %q: %v", kindOf(err), err)
 	}
 	expectKind(t, "not a MsgSnap", "ErrMalformed", func(s *scene) error {
-		return s.from.SendSnapshot(s.ctx, 2, 0, &hawser.Message{Type: 3}, strings.NewReader(""), 0)
+		return s.from.SendSnapshotEnvelope(s.ctx, &hawser.Envelope{Node: 2, Message: hawser.Message{Type: 3}}, strings.NewReader(""), 0)
 	})
 }

@@ -131,16 +131,6 @@ type Handler struct {
 	SnapshotEnvelope func(e *Envelope, path string)
 	// SnapshotEnded reports whether a node has handled a MsgSnap from SendEnvelope or SendBatch.
 	SnapshotEnded func(node, group uint64, err error)
-
-	// Message is Envelope without unknown fields, and is called only if Envelope is nil. The node logs
-	// a warning when it first drops such fields.
-	//
-	// Deprecated: Use Envelope, which gets all fields of a message.
-	Message func(from, group uint64, m *Message)
-	// Snapshot is SnapshotEnvelope without unknown fields, and is called only if that is nil.
-	//
-	// Deprecated: Use ContentEndpoints, or SnapshotEnvelope for peers that send a MsgSnap.
-	Snapshot func(from, group uint64, m *Message, path string)
 }
 
 // Node is a member of a cluster. All methods can be called by any goroutine.
@@ -162,7 +152,6 @@ type Node struct {
 
 	handler       Handler      // Only the event loop uses it.
 	loopGoroutine atomic.Value // The currentGoroutine of the event loop.
-	droppedFields sync.Once    // Logs that the handler has not got the unknown fields of a message.
 
 	// Held from the start of a snapshot until it is in snapshots, where its result must find it.
 	startingSnapshot sync.Mutex
@@ -171,20 +160,16 @@ type Node struct {
 	lastTag   uint64
 	calls     map[uint64]*Call             // Without a response, by tag.
 	snapshots map[uint64]*snapshotTransfer // Without a result, by id.
-	sendingTo map[destination]bool         // Of the calls of sendSnapshot that are running.
+	sendingTo map[destination]bool         // Of the calls of SendSnapshotEnvelope that are running.
 	connected map[uint64]bool              // The connected nodes.
-	names     map[uint64]string            // Of SetMembers, by node.
 }
 
 // destination identifies the group of a node.
 type destination struct{ node, group uint64 }
 
 // New creates a node, which starts to listen and to connect. errors.Is tells its errors apart:
-// ErrOptions, ErrListen and ErrLibraryTooOld.
+// ErrOptions and ErrListen.
 func New(options Options, handler Handler) (*Node, error) {
-	if err := checkLibrary(); err != nil {
-		return nil, err
-	}
 	n := &Node{
 		id:        options.NodeID,
 		bytesMax:  options.messageBytesMax(),
@@ -198,7 +183,6 @@ func New(options Options, handler Handler) (*Node, error) {
 		snapshots: map[uint64]*snapshotTransfer{},
 		sendingTo: map[destination]bool{},
 		connected: map[uint64]bool{},
-		names:     map[uint64]string{},
 	}
 	n.dials, n.endDials = context.WithCancel(context.Background())
 	if err := n.start(options); err != nil {

@@ -58,16 +58,16 @@ func receive[T any](t *testing.T, from <-chan T) (value T) {
 
 func TestMessageArrivesUnchanged(t *testing.T) {
 	messages := make(chan *Message, 1)
-	a, _ := pair(t, Handler{Message: func(from, group uint64, m *Message) {
-		if from != 1 || group != 7 {
-			t.Errorf("from node %d, group %d", from, group)
+	a, _ := pair(t, Handler{Envelope: func(e *Envelope) {
+		if e.Node != 1 || e.Group != 7 {
+			t.Errorf("from node %d, group %d", e.Node, e.Group)
 		}
-		messages <- m
+		messages <- &e.Message
 	}})
-	sent := &Message{Type: 3, Reject: true, To: 2, From: 1, Term: 3, LogTerm: 2, Index: 9, Commit: 8,
+	sent := Message{Type: 3, Reject: true, To: 2, From: 1, Term: 3, LogTerm: 2, Index: 9, Commit: 8,
 		Context: []byte("context"), Entries: []Entry{{Term: 3, Index: 10, Data: []byte("one")}, {Term: 3, Index: 11}}}
 	// Messages are accepted before the nodes are connected.
-	if err := a.Send(2, 7, sent); err != nil {
+	if err := a.SendEnvelope(&Envelope{Node: 2, Group: 7, Message: sent}); err != nil {
 		t.Fatal(err)
 	}
 	got := receive(t, messages)
@@ -75,7 +75,7 @@ func TestMessageArrivesUnchanged(t *testing.T) {
 		string(got.Entries[0].Data) != "one" || got.Entries[1].Index != 11 {
 		t.Errorf("received %+v", got)
 	}
-	if err := a.Send(5, 7, sent); !errors.Is(err, ErrUnknownPeer) {
+	if err := a.SendEnvelope(&Envelope{Node: 5, Group: 7, Message: sent}); !errors.Is(err, ErrUnknownPeer) {
 		t.Errorf("Send to an unknown node: %v", err)
 	}
 }
@@ -111,24 +111,24 @@ func TestCallsEndWhenNodeIsClosed(t *testing.T) {
 	if call.Err == nil {
 		t.Error("the call has no error")
 	}
-	if err := a.Send(2, 0, &Message{Type: 8}); !errors.Is(err, ErrStopped) {
+	if err := a.SendEnvelope(&Envelope{Node: 2, Message: Message{Type: 8}}); !errors.Is(err, ErrStopped) {
 		t.Errorf("Send: %v", err)
 	}
 }
 
 func TestSnapshotArrivesAsFile(t *testing.T) {
 	files := make(chan string, 1)
-	a, _ := pair(t, Handler{Snapshot: func(_, _ uint64, _ *Message, path string) { files <- path }})
+	a, _ := pair(t, Handler{SnapshotEnvelope: func(_ *Envelope, path string) { files <- path }})
 	content := strings.Repeat("snapshot", 1<<18)
-	snapshot := &Message{Type: 7, Term: 1, Index: 5}
-	if err := a.SendSnapshot(soon(t), 2, 0, snapshot, strings.NewReader(content), int64(len(content))); err != nil {
+	snapshot := &Envelope{Node: 2, Message: Message{Type: 7, Term: 1, Index: 5}}
+	if err := a.SendSnapshotEnvelope(soon(t), snapshot, strings.NewReader(content), int64(len(content))); err != nil {
 		t.Fatal(err)
 	}
 	if got, err := os.ReadFile(receive(t, files)); err != nil || string(got) != content {
 		t.Errorf("%d bytes, %v", len(got), err)
 	}
 	broken := io.MultiReader(strings.NewReader(content), &failingReader{})
-	err := a.SendSnapshot(soon(t), 2, 0, snapshot, broken, int64(len(content))+1)
+	err := a.SendSnapshotEnvelope(soon(t), snapshot, broken, int64(len(content))+1)
 	if !errors.Is(err, errBroken) {
 		t.Errorf("the reader fails: %v", err)
 	}
@@ -146,7 +146,7 @@ func TestSnapshotThatCannotArriveEnds(t *testing.T) {
 	send := func(ctx context.Context, to uint64) error {
 		ended := make(chan error, 1)
 		go func() {
-			ended <- a.SendSnapshot(ctx, to, 0, &Message{Type: 7}, bytes.NewReader(data), int64(len(data)))
+			ended <- a.SendSnapshotEnvelope(ctx, &Envelope{Node: to, Message: Message{Type: 7}}, bytes.NewReader(data), int64(len(data)))
 		}()
 		return receive(t, ended)
 	}
@@ -167,13 +167,15 @@ func TestSnapshotThatCannotArriveEnds(t *testing.T) {
 
 func TestMessagesAreSentTogether(t *testing.T) {
 	messages, snapshots := make(chan *Message, 2), make(chan error, 1)
-	b := create(t, 2, Handler{Message: func(_, _ uint64, m *Message) { messages <- m }}, nil)
+	b := create(t, 2, Handler{Envelope: func(e *Envelope) { messages <- &e.Message }}, nil)
 	a := create(t, 1, Handler{SnapshotEnded: func(_, _ uint64, err error) { snapshots <- err }}, nil)
 	if err := a.SetPeer(2, b.Address()); err != nil {
 		t.Fatal(err)
 	}
-	results := a.SendAll(0, []Message{{Type: 3, To: 2, Entries: []Entry{{Data: []byte("one")}}}, {Type: 8, To: 5},
-		{Type: 7, To: 2, Snapshot: []byte("state")}})
+	results := a.SendBatch([]Envelope{
+		{Node: 2, Message: Message{Type: 3, Entries: []Entry{{Data: []byte("one")}}}},
+		{Node: 5, Message: Message{Type: 8}},
+		{Node: 2, Message: Message{Type: 7, Snapshot: []byte("state")}}})
 	if !slices.Equal(results, []error{nil, ErrUnknownPeer, nil}) {
 		t.Errorf("results: %v", results)
 	}
@@ -208,7 +210,7 @@ func TestDataArrivesBeforeItsCall(t *testing.T) {
 			r.Respond(append(r.Data, data...))
 		}()
 	}}})
-	response, err := a.CallWithData(soon(t), 2, "install", []byte("got "), strings.NewReader("data"), 4)
+	response, err := a.CallWithContent(soon(t), 2, "install", []byte("got "), strings.NewReader("data"), ContentTimeouts{})
 	if err != nil || string(response) != "got data" {
 		t.Errorf("%q, %v", response, err)
 	}

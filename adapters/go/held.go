@@ -15,12 +15,11 @@ import (
 const heldBytesMin = 32 << 10
 
 // SendHeld is like SendEnvelope, but does not copy entries of 32 KiB and more. Their data must never
-// change again, and must not be unmapped. Before Go 1.22, it copies all entries. It returns
-// ErrStopped instead of ErrDrained.
+// change again, and must not be unmapped. Before Go 1.22, it copies all entries.
 func (n *Node) SendHeld(node, group uint64, m *Message) error {
 	saved := bytesSavedByHolding(m)
 	if saved == 0 {
-		return n.Send(node, group, m)
+		return n.send(parcelOf(node, group, m))
 	}
 	if err := n.checkMessage(parcelOf(node, group, m)); err != nil {
 		return err
@@ -47,7 +46,7 @@ func (n *Node) SendHeld(node, group uint64, m *Message) error {
 	if err != nil {
 		n.held.release(tag)
 	}
-	return drainedAsStopped(err)
+	return err
 }
 
 // bytesSavedByHolding returns how much smaller the record is with addresses of the large entries.

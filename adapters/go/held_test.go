@@ -11,7 +11,7 @@ import (
 
 func TestHeldEntriesArriveUnchangedAndAreReleased(t *testing.T) {
 	messages := make(chan *Message, 1)
-	a, _ := pair(t, Handler{Message: func(_, _ uint64, m *Message) { messages <- m }})
+	a, _ := pair(t, Handler{Envelope: func(e *Envelope) { messages <- &e.Message }})
 	if _, err := a.Call(soon(t), 2, "connect", nil); err == nil {
 		t.Fatal("the endpoint exists")
 	}

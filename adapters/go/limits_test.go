@@ -78,7 +78,7 @@ func TestTooLargeRequestIsRefusedWithoutMemory(t *testing.T) {
 		allocated := allocatedBy(func() {
 			_, err := a.Call(soon(t), 2, "put", huge)
 			expectStatus(t, err, NotSent, "too large")
-			_, err = a.CallWithData(soon(t), 2, "put", huge, strings.NewReader("x"), 1)
+			_, err = a.CallWithContent(soon(t), 2, "put", huge, strings.NewReader("x"), ContentTimeouts{})
 			expectStatus(t, err, NotSent, "too large")
 		})
 		if allocated > 1<<20 {
@@ -101,25 +101,26 @@ func TestImpossibleRoomIsRefused(t *testing.T) {
 func TestLongEndpointNameIsNotCut(t *testing.T) {
 	a, requests := recordingPair(t)
 	name := "put" + strings.Repeat("x", 256)
-	_, err := a.CallWithData(soon(t), 2, name, nil, strings.NewReader("x"), 1)
+	_, err := a.CallWithContent(soon(t), 2, name, nil, strings.NewReader("x"), ContentTimeouts{})
 	expectStatus(t, err, NotSent, "259 bytes")
 	expectNoEarlierRequest(t, a, requests)
 }
 
 func TestTooLargeMessageIsRefusedWithoutMemory(t *testing.T) {
 	terms := make(chan uint64, 16)
-	a, _ := pair(t, Handler{Message: func(_, _ uint64, m *Message) { terms <- m.Term }})
+	a, _ := pair(t, Handler{Envelope: func(e *Envelope) { terms <- e.Message.Term }})
 	refuse := func(m Message) {
 		m.To = 2
-		if err := a.Send(2, 0, &m); err != ErrTooLarge {
+		if err := a.SendEnvelope(&Envelope{Node: 2, Message: m}); err != ErrTooLarge {
 			t.Errorf("Send: %v", err)
 		}
-		if err := a.SendSnapshot(soon(t), 2, 0, &m, strings.NewReader(""), 0); err != ErrTooLarge {
+		if err := a.SendSnapshotEnvelope(soon(t), &Envelope{Node: 2, Message: m}, strings.NewReader(""), 0); err != ErrTooLarge {
 			t.Errorf("SendSnapshot: %v", err)
 		}
-		results := a.SendAll(0, []Message{{Type: 3, To: 2, Term: 1}, m, {Type: 3, To: 2, Term: 2}})
+		results := a.SendBatch([]Envelope{{Node: 2, Message: Message{Type: 3, Term: 1}}, {Node: 2, Message: m},
+			{Node: 2, Message: Message{Type: 3, Term: 2}}})
 		if !slices.Equal(results, []error{nil, ErrTooLarge, nil}) {
-			t.Fatalf("SendAll: %v", results)
+			t.Fatalf("SendBatch: %v", results)
 		}
 		if first, second := receive(t, terms), receive(t, terms); first != 1 || second != 2 {
 			t.Errorf("the terms %d and %d have arrived", first, second)
@@ -140,22 +141,22 @@ func TestTooLargeMessageIsRefusedWithoutMemory(t *testing.T) {
 func TestOptionSetsLimitOfMessages(t *testing.T) {
 	a := create(t, 1, Handler{}, map[string]string{"message_bytes_max": " 65536\n"})
 	for size, expected := range map[int]error{65536: ErrUnknownPeer, 65537: ErrTooLarge} {
-		if err := a.Send(2, 0, &Message{Type: 8, Context: make([]byte, size)}); err != expected {
+		if err := a.SendEnvelope(&Envelope{Node: 2, Message: Message{Type: 8, Context: make([]byte, size)}}); err != expected {
 			t.Errorf("%d bytes: %v", size, err)
 		}
 	}
 }
 
-func TestSendAllDoesNotReserveMemoryForAllMessages(t *testing.T) {
+func TestSendBatchDoesNotReserveMemoryForAllMessages(t *testing.T) {
 	a := create(t, 1, Handler{}, nil)
 	entries := []Entry{{Data: make([]byte, 1<<20)}}
-	messages := make([]Message, 256)
+	messages := make([]Envelope, 256)
 	for i := range messages {
-		messages[i] = Message{Type: 3, To: 5, Entries: entries}
+		messages[i] = Envelope{Node: 5, Message: Message{Type: 3, Entries: entries}}
 	}
 	var results []error
 	// The race detector makes pools drop buffers, so there can be more than one.
-	if allocated := allocatedBy(func() { results = a.SendAll(0, messages) }); allocated >= 256<<20 {
+	if allocated := allocatedBy(func() { results = a.SendBatch(messages) }); allocated >= 256<<20 {
 		t.Errorf("%d bytes were allocated", allocated)
 	}
 	for i := range messages {
@@ -167,7 +168,7 @@ func TestSendAllDoesNotReserveMemoryForAllMessages(t *testing.T) {
 
 func TestNegativeSnapshotSizeIsRefused(t *testing.T) {
 	a, _ := pair(t, Handler{})
-	err := a.SendSnapshot(soon(t), 2, 0, &Message{Type: 7}, strings.NewReader(""), -1)
+	err := a.SendSnapshotEnvelope(soon(t), &Envelope{Node: 2, Message: Message{Type: 7}}, strings.NewReader(""), -1)
 	if lost, ok := err.(*SnapshotError); !ok || !strings.Contains(lost.Text, "negative") {
 		t.Error(err)
 	}
@@ -225,11 +226,11 @@ func TestTimeoutOfFiftyDaysIsNotShort(t *testing.T) {
 
 func TestNegativePatienceDoesNotWait(t *testing.T) {
 	messages, blocked := make(chan bool, 1), make(chan struct{})
-	a, _ := pair(t, Handler{Message: func(_, _ uint64, _ *Message) { messages <- true; <-blocked }})
+	a, _ := pair(t, Handler{Envelope: func(*Envelope) { messages <- true; <-blocked }})
 	defer close(blocked)
-	a.Send(2, 0, &Message{Type: 3})
+	a.SendEnvelope(&Envelope{Node: 2, Message: Message{Type: 3}})
 	receive(t, messages)
-	a.Send(2, 0, &Message{Type: 3}) // The peer does not acknowledge this message.
+	a.SendEnvelope(&Envelope{Node: 2, Message: Message{Type: 3}}) // The peer does not acknowledge this message.
 	begin := time.Now()
 	a.Shutdown(-time.Second)
 	if waited := time.Since(begin); waited > 3*time.Second {
@@ -295,14 +296,14 @@ func TestUnusableTempDirectoryStopsOnlyReceiverOfSnapshots(t *testing.T) {
 			t.Fatal(err)
 		}
 		var lost *SnapshotError
-		err := a.SendSnapshot(soon(t), 2, 0, &Message{Type: 7}, bytes.NewReader([]byte{1}), 1)
+		err := a.SendSnapshotEnvelope(soon(t), &Envelope{Node: 2, Message: Message{Type: 7}}, bytes.NewReader([]byte{1}), 1)
 		if !errors.As(err, &lost) {
 			t.Errorf("a snapshot to a node without a directory: %v", err)
 		}
 	}
 	t.Setenv("TMPDIR", "/proc")
 	_, err := New(Options{NodeID: 3, Cluster: "test"},
-		Handler{Snapshot: func(_, _ uint64, _ *Message, _ string) {}})
+		Handler{SnapshotEnvelope: func(_ *Envelope, _ string) {}})
 	if err == nil || !strings.Contains(err.Error(), "snapshot_directory") {
 		t.Errorf("a node that receives snapshots: %v", err)
 	}

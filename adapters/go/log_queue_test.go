@@ -84,7 +84,7 @@ func TestSlowLoggerHasItsLinesWhenCloseReturns(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	node.Send(2, 0, &Message{Type: 8, Context: untouched(t, 257<<20)})
+	node.SendEnvelope(&Envelope{Node: 2, Message: Message{Type: 8, Context: untouched(t, 257<<20)}})
 	node.Close()
 	if !written.Load() {
 		t.Error("the line is missing")

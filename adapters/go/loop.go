@@ -110,10 +110,6 @@ func (n *Node) handle(record *C.hawser_record) {
 	case C.HAWSER_MESSAGE:
 		if n.handler.Envelope != nil {
 			n.handler.Envelope(readEnvelope(record))
-		} else if n.handler.Message != nil {
-			e := readEnvelope(record)
-			n.logDroppedFields(e, "Message", "Envelope")
-			n.handler.Message(e.Node, e.Group, &e.Message)
 		}
 	case C.HAWSER_SNAPSHOT_FILE:
 		n.handleSnapshot(readEnvelope(record))
@@ -128,16 +124,10 @@ func (n *Node) handle(record *C.hawser_record) {
 func (n *Node) handleSnapshot(e *Envelope) {
 	path := string(e.Message.Snapshot)
 	e.Message.Snapshot = nil
-	switch {
-	case n.handler.SnapshotEnvelope != nil:
+	if n.handler.SnapshotEnvelope != nil {
 		n.handler.SnapshotEnvelope(e, path)
-	case n.handler.Snapshot != nil:
-		n.logDroppedFields(e, "Snapshot", "SnapshotEnvelope")
-		n.handler.Snapshot(e.Node, e.Group, &e.Message, path)
-	default:
-		if err := os.Remove(path); err != nil {
-			n.log.add(logLevelWarning, "cannot remove a snapshot that has no handler: "+err.Error())
-		}
+	} else if err := os.Remove(path); err != nil {
+		n.log.add(logLevelWarning, "cannot remove a snapshot that has no handler: "+err.Error())
 	}
 }
 
@@ -174,8 +164,7 @@ func (n *Node) handleResponse(header *C.hawser_call, data []byte) {
 	}
 	call.Err = &CallError{Status: Status(header.status), Text: string(data)}
 	call.OtherNode = uint64(header.record.group)
-	call.contentLost = header.record.result == C.HAWSER_CONTENT_LOST
-	if !call.contentLost {
+	if header.record.result != C.HAWSER_CONTENT_LOST {
 		call.Refusal = errorOf(header.record.result)
 	}
 }

@@ -5,7 +5,6 @@ package hawser
 import "C"
 
 import (
-	"strconv"
 	"strings"
 	"unsafe"
 )
@@ -48,22 +47,5 @@ func (n *Node) SetMembers(group uint64, members []Member) error {
 	case result != 0:
 		return &setupError{ErrPeer, C.GoString(&reason[0])}
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for _, member := range members {
-		if member.Name != "" {
-			n.names[member.Node] = member.Name
-		}
-	}
 	return nil
-}
-
-// nameOf returns the name of a node for a log line, or its id if it has none.
-func (n *Node) nameOf(node uint64) string {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if name, ok := n.names[node]; ok {
-		return name
-	}
-	return strconv.FormatUint(node, 10)
 }

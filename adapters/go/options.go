@@ -54,8 +54,7 @@ func (o *Options) lines(handler Handler) (string, error) {
 	}
 	// Without a handler for them, the node starts even if it has no place for snapshots.
 	_, hasDirectory := o.find("snapshot_directory")
-	takesSnapshots := handler.Snapshot != nil || handler.SnapshotEnvelope != nil
-	if !hasDirectory && (takesSnapshots || canCreateTempFile()) {
+	if !hasDirectory && (handler.SnapshotEnvelope != nil || canCreateTempFile()) {
 		lines = append(lines, "snapshot_directory="+os.TempDir())
 	}
 	for name, value := range o.More {

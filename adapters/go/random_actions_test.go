@@ -47,13 +47,13 @@ func (n *process) sendMessages(g generator, peer uint64) {
 	sender := n.program.lock(on)
 	defer sender.Unlock()
 	for bursts := 1 + g.Intn(4); bursts > 0; bursts-- {
-		way := g.Intn(5)
-		batch := make([]Envelope, 1+way/3*g.Intn(4))
+		way := g.Intn(3)
+		batch := make([]Envelope, 1+way/2*g.Intn(4))
 		keys := make([]key, len(batch))
 		for i := range batch {
 			sender.position++
 			keys[i] = n.program.newKey(g)
-			batch[i] = *keys[i].envelope(on, sender.position, way == 2 || way == 3)
+			batch[i] = *keys[i].envelope(on, sender.position, way > 0 && g.Intn(2) == 0)
 		}
 		countsResults := on.kind == MsgSnap && n.isStableWith(peer)
 		if countsResults {
@@ -62,7 +62,7 @@ func (n *process) sendMessages(g generator, peer uint64) {
 		results := n.sendInWay(way, batch)
 		for i := range batch {
 			isAccepted := results == nil || results[i] == nil
-			overwriteEnvelope(&batch[i], way == 1 && isAccepted)
+			overwriteEnvelope(&batch[i], way == 0 && isAccepted)
 			if isAccepted && n.isStableWith(peer) {
 				n.program.expect(fmt.Sprintf("message on %+v", on), keys[i])
 			} else if countsResults {
@@ -76,19 +76,11 @@ func (n *process) sendInWay(way int, batch []Envelope) []error {
 	first := &batch[0]
 	switch way {
 	case 0:
-		return []error{n.Send(first.Node, first.Group, &first.Message)}
-	case 1:
 		return []error{n.SendHeld(first.Node, first.Group, &first.Message)}
-	case 2:
+	case 1:
 		return []error{n.SendEnvelope(first)}
-	case 3:
-		return n.SendBatch(batch)
 	}
-	var messages []Message
-	for i := range batch {
-		messages = append(messages, batch[i].Message)
-	}
-	return n.SendAll(first.Group, messages)
+	return n.SendBatch(batch)
 }
 
 func (n *process) call(ctx context.Context, g generator, peer uint64) {
@@ -130,27 +122,16 @@ func (n *process) sendSnapshot(ctx context.Context, g generator, peer uint64) {
 	e := k.envelope(on, 0, hasUnknownFields)
 	e.Message.Snapshot = nil // The source has the data.
 	source, size := k.source(true)
-	var err error
-	if hasUnknownFields {
-		err = n.SendSnapshotEnvelope(ctx, e, source, size)
-	} else {
-		err = n.SendSnapshot(ctx, peer, e.Group, &e.Message, source, size)
-	}
+	err := n.SendSnapshotEnvelope(ctx, e, source, size)
 	overwriteEnvelope(e, false)
 	n.checkTransfer(ctx, peer, k, err, true)
 }
 
 func (n *process) callWithContent(ctx context.Context, g generator, peer uint64) {
-	k, isSizeKnown := n.program.newKey(g), g.Intn(2) == 0
+	k := n.program.newKey(g)
 	endpoint, request := []string{"stream", "file"}[g.Intn(2)], k.request(n.number, 0)
-	source, size := k.source(isSizeKnown)
-	var response []byte
-	var err error
-	if isSizeKnown {
-		response, err = n.CallWithData(ctx, peer, endpoint, request, source, size)
-	} else {
-		response, err = n.CallWithContent(ctx, peer, endpoint, request, source, ContentTimeouts{})
-	}
+	source, _ := k.source(false)
+	response, err := n.CallWithContent(ctx, peer, endpoint, request, source, ContentTimeouts{})
 	overwrite(request)
 	n.checkTransfer(ctx, peer, k, err, bytes.Equal(response, k.contentResponse()))
 }
@@ -193,9 +174,7 @@ func (n *process) manage(g generator, isHandler bool) {
 		func() { n.Connected(unstable) },
 		func() { n.SetRemoved([]uint64{100 + g.number()%100}) },
 		func() { _ = n.SetPeerOnDemand(unstable, n.program.nodes[unstable].Load().Address()) },
-		func() { _, cancel := n.WhileConnected(unstable, time.Millisecond); cancel() },
 		func() { _, _ = n.CheckFastElection(0) },
-		func() { n.ReportLostLeader(LostLeader{Leader: unstable, Voters: []uint64{1, 2, 3}}) },
 		func() { n.ReportLeader(0, unstable, 1) },
 		func() { n.setMembers(g) },
 		func() { n.confirm(g, LeaderLoss{Leader: unstable, Term: 1, Evidence: Evidence(g.Intn(6))}) },

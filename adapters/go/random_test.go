@@ -251,8 +251,7 @@ func (n *process) errorf(format string, values ...any) {
 	n.program.t.Errorf("node %d: %s", n.id, fmt.Sprintf(format, values...))
 }
 
-// handler returns functions that check what arrives, and then call a method. Node 2 has those that
-// do not get unknown fields.
+// handler returns functions that check what arrives, and then call a method.
 func (n *process) handler() Handler {
 	g := n.program.generator()
 	after := func(check func()) {
@@ -267,11 +266,9 @@ func (n *process) handler() Handler {
 	}
 	event := func() { after(func() {}) }
 	h := Handler{
-		Message: func(from, group uint64, m *Message) {
-			after(func() { n.checkMessage(&Envelope{Node: from, Group: group, Message: *m}) })
-		},
-		Snapshot: func(from, group uint64, m *Message, path string) {
-			after(func() { n.checkSnapshot(&Envelope{Node: from, Group: group, Message: *m}, path) })
+		Envelope: func(e *Envelope) { after(func() { n.checkMessage(e) }) },
+		SnapshotEnvelope: func(e *Envelope, path string) {
+			after(func() { n.checkSnapshot(e, path) })
 		},
 		SnapshotEnded: func(node, _ uint64, err error) { after(func() { n.endOfSend(node, err) }) },
 		Unreachable:   func(_, _ uint64) { event() },
@@ -293,12 +290,6 @@ func (n *process) handler() Handler {
 		lane := lane
 		h.Endpoints[fmt.Sprint(lane)] = func(r *Request) { after(func() { n.checkCall(lane, r) }) }
 	}
-	if n.id != 2 {
-		h.Envelope = func(e *Envelope) { after(func() { n.checkMessage(e) }) }
-		h.SnapshotEnvelope = func(e *Envelope, path string) {
-			after(func() { n.checkSnapshot(e, path) })
-		}
-	}
 	return h
 }
 
@@ -311,9 +302,7 @@ func (n *process) compare(e *Envelope) (key, track) {
 		return k, on
 	}
 	expected := k.envelope(on, m.Index, m.Vote == 1)
-	if expected.Node = e.Node; n.id == 2 {
-		expected.Unknown = UnknownFields{}
-	}
+	expected.Node = e.Node
 	if !reflect.DeepEqual(e, expected) {
 		n.errorf("%+v: the message %x has changed", on, k)
 	}

@@ -56,14 +56,9 @@ func TestDrainedPeerHasErrorOfItsOwn(t *testing.T) {
 	e := Envelope{Node: 2, Message: Message{Type: MsgApp, To: 2, Entries: []Entry{{Data: make([]byte, 1<<20)}}}}
 	call := from.Go(2, "none", nil, Normal, patience)
 	receive(t, call.Done)
-	for _, err := range []error{from.SendEnvelope(&e), from.SendBatch([]Envelope{e})[0], call.Refusal} {
-		expectError(t, err, ErrDrained, "drained")
-	}
 	for _, err := range []error{
-		from.Send(2, 0, &e.Message), from.SendHeld(2, 0, &e.Message), from.SendAll(0, []Message{e.Message})[0]} {
-		if err != ErrStopped {
-			t.Errorf("%v instead of ErrStopped", err)
-		}
+		from.SendEnvelope(&e), from.SendBatch([]Envelope{e})[0], from.SendHeld(2, 0, &e.Message), call.Refusal} {
+		expectError(t, err, ErrDrained, "drained")
 	}
 }
 

@@ -40,10 +40,7 @@ type snapshotTransfer struct {
 // If the Raft starts another snapshot for the node, cancel the earlier one and wait for its end. Do
 // not report its result, which a Raft like etcd's would take for that of the later snapshot.
 func (n *Node) SendSnapshotEnvelope(ctx context.Context, e *Envelope, data io.Reader, size int64) error {
-	return n.sendSnapshot(ctx, e.parcel(), data, size)
-}
-
-func (n *Node) sendSnapshot(ctx context.Context, p parcel, data io.Reader, size int64) error {
+	p := e.parcel()
 	if size < 0 {
 		return errNegativeSize(size)
 	}
@@ -112,7 +109,7 @@ func (n *Node) startSnapshot(p parcel, source *pipeSource) (*snapshotTransfer, e
 	return s, nil
 }
 
-// endSnapshot passes a response of the library to the sendSnapshot that it names.
+// endSnapshot passes a response of the library to the SendSnapshotEnvelope that it names.
 func (n *Node) endSnapshot(id uint64, status Status, text string) {
 	n.startingSnapshot.Lock()
 	n.mu.Lock()

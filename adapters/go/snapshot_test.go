@@ -30,7 +30,7 @@ func stalledReader(t *testing.T) (io.Reader, chan struct{}) {
 
 func sendInBackground(ctx context.Context, from *Node, data io.Reader, size int64) chan error {
 	return inBackground(func() error {
-		return from.SendSnapshot(ctx, 2, 0, &Message{Type: 7}, data, size)
+		return from.SendSnapshotEnvelope(ctx, &Envelope{Node: 2, Message: Message{Type: 7}}, data, size)
 	})
 }
 
@@ -72,7 +72,7 @@ func TestSnapshotEndsWithContextWhileHandlerBlocks(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)
 	defer cancel()
 	ended := inBackground(func() error {
-		return node.SendSnapshot(ctx, 1, 0, &Message{Type: 7}, strings.NewReader("x"), 1)
+		return node.SendSnapshotEnvelope(ctx, &Envelope{Node: 1, Message: Message{Type: 7}}, strings.NewReader("x"), 1)
 	})
 	if err := receive(t, ended); err != context.DeadlineExceeded {
 		t.Error(err)
@@ -123,12 +123,12 @@ func TestFailedReaderEndsSnapshotToAbsentPeer(t *testing.T) {
 
 func TestErrorWithLastBytesKeepsSnapshotFromArriving(t *testing.T) {
 	terms := make(chan uint64, 2)
-	a, _ := pair(t, Handler{Snapshot: func(_, _ uint64, m *Message, _ string) { terms <- m.Term }})
+	a, _ := pair(t, Handler{SnapshotEnvelope: func(e *Envelope, _ string) { terms <- e.Message.Term }})
 	data := readerFunc(func(to []byte) (int, error) { return len(to), errBroken })
 	if err := receive(t, sendInBackground(soon(t), a, data, 1000)); !errors.Is(err, errBroken) {
 		t.Error(err)
 	}
-	err := a.SendSnapshot(soon(t), 2, 0, &Message{Type: 7, Term: 2}, strings.NewReader("x"), 1)
+	err := a.SendSnapshotEnvelope(soon(t), &Envelope{Node: 2, Message: Message{Type: 7, Term: 2}}, strings.NewReader("x"), 1)
 	if err != nil || receive(t, terms) != 2 {
 		t.Errorf("the good snapshot is not the first to arrive: %v", err)
 	}
@@ -144,7 +144,7 @@ func TestResultOfSendDoesNotEndSendSnapshot(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := sendInBackground(ctx, a, data, 1000)
 	receive(t, reading)
-	if err := errors.Join(a.Send(2, 0, &Message{Type: 7}), receive(t, results)); err != nil {
+	if err := errors.Join(a.SendEnvelope(&Envelope{Node: 2, Message: Message{Type: 7}}), receive(t, results)); err != nil {
 		t.Error(err)
 	}
 	cancel()
@@ -164,17 +164,17 @@ func TestTwoNodesSendDataToThirdAtOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	const size = 32 << 20 // More than the sender buffers, so the receiver has opened the transfer.
-	put := func(from *Node, first string, rest io.Reader, size int64) error {
+	put := func(from *Node, first string, rest io.Reader) error {
 		data := io.MultiReader(strings.NewReader(first), rest)
-		response, err := from.CallWithData(soon(t), 2, "put", nil, data, size)
+		response, err := from.CallWithContent(soon(t), 2, "put", nil, data, ContentTimeouts{})
 		if err == nil && string(response) != first {
 			return errors.New("the data of another node has arrived")
 		}
 		return err
 	}
-	lastByte := readerFunc(func([]byte) (int, error) { return 1, put(c, "c", nil, 1) })
-	rest := io.MultiReader(bytes.NewReader(make([]byte, size-2)), lastByte)
-	if err := put(a, "a", rest, size); err != nil {
+	lastByte := readerFunc(func([]byte) (int, error) { return 1, put(c, "c", strings.NewReader("")) })
+	rest := io.MultiReader(bytes.NewReader(make([]byte, size-2)), io.LimitReader(lastByte, 1))
+	if err := put(a, "a", rest); err != nil {
 		t.Error(err)
 	}
 }
@@ -183,7 +183,7 @@ func TestLostSnapshotOfSendDoesNotEndSendSnapshot(t *testing.T) {
 	results := make(chan error, 1)
 	a := create(t, 1, Handler{SnapshotEnded: func(_, _ uint64, err error) { results <- err }}, nil)
 	must(t, a.SetPeer(2))
-	must(t, a.Send(2, 0, &Message{Type: MsgSnap})) // It expires, because the peer is away.
+	must(t, a.SendEnvelope(&Envelope{Node: 2, Message: Message{Type: MsgSnap}})) // It expires, because the peer is away.
 	data, writer := io.Pipe()
 	ended := sendInBackground(soon(t), a, data, 1)
 	select {
@@ -207,7 +207,7 @@ func TestFailedSendSnapshotMakesItsGroupUnreachable(t *testing.T) {
 		Unreachable:   func(_, group uint64) { groups <- group },
 		SnapshotEnded: func(_, _ uint64, err error) { t.Error("SnapshotEnded is called: ", err) },
 	}, nil)
-	err := a.SendSnapshot(soon(t), 2, 9, &Message{Type: MsgSnap}, strings.NewReader("x"), 1)
+	err := a.SendSnapshotEnvelope(soon(t), &Envelope{Node: 2, Group: 9, Message: Message{Type: MsgSnap}}, strings.NewReader("x"), 1)
 	lost, ok := err.(*SnapshotError)
 	if !ok || !strings.HasPrefix(lost.Text, "not_sent: ") || receive(t, groups) != 9 {
 		t.Error(err)

@@ -23,7 +23,7 @@ func triggered(t *testing.T, work func(*Node)) (node *Node, trigger func()) {
 	t.Helper()
 	self := make(chan *Node, 1)
 	node, err := New(Options{NodeID: 2, Cluster: "test"}, Handler{
-		Message: func(_, _ uint64, _ *Message) {
+		Envelope: func(*Envelope) {
 			select {
 			case n := <-self:
 				work(n)
@@ -44,7 +44,7 @@ func triggered(t *testing.T, work func(*Node)) (node *Node, trigger func()) {
 	if _, err = node.Call(soon(t), 1, "echo", nil); err != nil {
 		t.Fatal(err)
 	}
-	return node, func() { peer.Send(2, 0, &Message{Type: 3}) }
+	return node, func() { peer.SendEnvelope(&Envelope{Node: 2, Message: Message{Type: 3}}) }
 }
 
 func TestHandlerCanCloseItsNode(t *testing.T) {
@@ -70,7 +70,7 @@ func TestHandlerThatWaitsForItsNodeEndsWithItsContext(t *testing.T) {
 		}
 		_, err := n.Call(brief(), 1, "echo", nil)
 		results <- err
-		results <- n.SendSnapshot(brief(), 1, 0, &Message{Type: 7}, strings.NewReader("x"), 1)
+		results <- n.SendSnapshotEnvelope(brief(), &Envelope{Node: 1, Message: Message{Type: 7}}, strings.NewReader("x"), 1)
 	})
 	trigger()
 	for i := 0; i < cap(results); i++ {
@@ -106,7 +106,7 @@ func TestGoexitInHandlerStopsNode(t *testing.T) {
 	if !errors.Is(err, ErrStopped) || !strings.Contains(err.Error(), "Goexit") {
 		t.Error(err)
 	}
-	if err = node.Send(1, 0, &Message{Type: 8}); err != ErrStopped || node.Connected(1) {
+	if err = node.SendEnvelope(&Envelope{Node: 1, Message: Message{Type: 8}}); err != ErrStopped || node.Connected(1) {
 		t.Errorf("the node seems to run: %v", err)
 	}
 }
@@ -131,14 +131,6 @@ func TestConcurrentClosesReturnAfterHandler(t *testing.T) {
 	}
 }
 
-func TestWhileConnectedEndsWithNode(t *testing.T) {
-	node := create(t, 1, Handler{}, nil)
-	ctx, cancel := node.WhileConnected(2, time.Hour)
-	defer cancel()
-	node.Close()
-	receive(t, ctx.Done())
-}
-
 func TestCloseRemovesDataWithoutCall(t *testing.T) {
 	directory := t.TempDir()
 	a := create(t, 1, Handler{}, nil)
@@ -147,7 +139,7 @@ func TestCloseRemovesDataWithoutCall(t *testing.T) {
 		t.Fatal(err)
 	}
 	const groupOfData = 1<<64 - 1
-	err := a.SendSnapshot(soon(t), 2, groupOfData, &Message{Type: 7}, strings.NewReader("x"), 1)
+	err := a.SendSnapshotEnvelope(soon(t), &Envelope{Node: 2, Group: groupOfData, Message: Message{Type: 7}}, strings.NewReader("x"), 1)
 	if err != nil {
 		t.Fatal(err)
 	}
