@@ -141,16 +141,6 @@ pub struct Member {
     pub votes: c_int,
 }
 
-#[repr(C)]
-pub struct LostLeader {
-    pub group: u64,
-    pub leader: u64,
-    pub incarnation: u64,
-    pub term: u64,
-    pub last_log_term: u64,
-    pub last_log_index: u64,
-}
-
 const _: () = assert!(size_of::<Record>() == 24 && size_of::<MessageHeader>() == 112);
 const _: () = assert!(size_of::<CallHeader>() == 64 && size_of::<EventHeader>() == 40);
 
@@ -174,7 +164,6 @@ extern "C" {
     pub fn hawser_describe(node: *mut HawserNode, text: *mut c_char, bytes: usize) -> usize;
     pub fn hawser_set_status(node: *mut HawserNode, text: *const c_char);
     pub fn hawser_send(node: *mut HawserNode, records: *mut c_void, bytes: usize) -> i64;
-    pub fn hawser_send_snapshot(node: *mut HawserNode, record: *const c_void, fd: c_int) -> c_int;
     pub fn hawser_id_of(name: *const c_char) -> u64;
     pub fn hawser_descriptor(node: *mut HawserNode) -> c_int;
 }
@@ -187,13 +176,6 @@ late::functions! {
         addresses: *const c_char,
         error: *mut c_char,
         bytes: usize,
-    ) -> c_int;
-    pub fn hawser_call_with_content(
-        node: *mut HawserNode,
-        record: *mut c_void,
-        fd: c_int,
-        bytes: i64,
-        stall_ms: u32,
     ) -> c_int;
     pub fn hawser_open_content(node: *mut HawserNode, id: u64) -> c_int;
     pub fn hawser_start_content(
@@ -226,12 +208,6 @@ late::functions! {
         last_log_index: u64,
         since_response_ms: u64,
     ) -> c_int;
-    pub fn hawser_report_lost_leader(
-        node: *mut HawserNode,
-        lost: *const LostLeader,
-        voters: *const u64,
-        count: usize,
-    );
     pub fn hawser_add_connection(
         node: *mut HawserNode,
         dial: u64,

@@ -3,28 +3,9 @@
 #![allow(deprecated)]
 
 use crate::status::Response;
-use crate::{ffi, CallError, Message, Node, SendError, Sender};
+use crate::{CallError, Message, Node, SendError};
 use std::time::Duration;
 use tokio::io::AsyncRead;
-
-/// The argument of [`Sender::report_lost_leader`].
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[deprecated(since = "0.3.0", note = "use `LeaderLoss` and `VoterState` with `Sender::confirm_loss`")]
-pub struct LostLeader {
-    pub group: u64,
-    /// The node that the evidence was about.
-    pub leader: u64,
-    /// The process that the evidence was about.
-    pub incarnation: u64,
-    /// The term in which `leader` has led.
-    pub term: u64,
-    /// The term of the last entry in the log of this voter.
-    pub last_log_term: u64,
-    /// The index of the last entry in the log of this voter.
-    pub last_log_index: u64,
-    /// All voters of the group, including this node and a leader that votes.
-    pub voters: Vec<u64>,
-}
 
 /// # Deprecated
 impl Node {
@@ -63,19 +44,5 @@ impl Node {
         timeout: Duration,
     ) -> Response {
         self.call_with_content(node, endpoint, request, data, timeout, timeout).await
-    }
-}
-
-/// # Deprecated
-impl Sender {
-    /// Notifies the other voters, which must be connected peers, that this voter has forgotten its leader
-    /// after [`crate::Handler::evidence`]. The report ends with [`Sender::report_leader`].
-    #[deprecated(since = "0.2.2", note = "use `set_members`, `report_leader` and `confirm_loss`")]
-    pub fn report_lost_leader(&self, lost: &LostLeader) {
-        let LostLeader { group, leader, incarnation, term, last_log_term, last_log_index, ref voters } =
-            *lost;
-        let lost = ffi::LostLeader { group, leader, incarnation, term, last_log_term, last_log_index };
-        // SAFETY: the vector has this length.
-        unsafe { ffi::hawser_report_lost_leader(self.0.pointer(), &lost, voters.as_ptr(), voters.len()) }
     }
 }

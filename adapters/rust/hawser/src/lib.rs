@@ -93,8 +93,6 @@ pub use certificates::Certificates;
 pub use connection::Connection;
 pub use content::Content;
 #[allow(deprecated)]
-pub use deprecated::LostLeader;
-#[allow(deprecated)]
 pub use deprecated_entries::{BorrowedEntry, Entries};
 pub use election::VoterState;
 pub use error::{Error, ErrorKind};

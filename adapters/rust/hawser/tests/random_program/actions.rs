@@ -44,14 +44,7 @@ fn manage(world: &Arc<World>, id: u64, node: &Node) {
         4 => node.set_removed(&[STRANGER]),
         5 => node.remove_peer(STRANGER),
         6 => drop(node.check_fast_election(Duration::ZERO)),
-        7 => {
-            let voters = Vec::from_iter(1..=world.nodes);
-            #[allow(deprecated)]
-            let lost = hawser::LostLeader { group: 1, leader: peer, term: 3, voters, ..Default::default() };
-            #[allow(deprecated)]
-            node.sender().report_lost_leader(&lost);
-        }
-        8 => node.sender().report_leader(1, node.is_connected(peer).then_some(peer), 4),
+        7 | 8 => node.sender().report_leader(1, node.is_connected(peer).then_some(peer), 4),
         9 | 10 => {
             let member = |node| Member { node, votes: rng.u8(..4) > 0, name: format!("node\0{node}") };
             let members = Vec::from_iter((1..=world.rng().u64(..=world.nodes)).map(member));
