@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
+#include "base/clean_text.h"
 #include "base/mutex.h"
 #include "base/stderr_writer.h"
 
@@ -63,7 +64,8 @@ void SetLogSink(LogSink sink) {
 }
 
 void Log(LogLevel level, absl::string_view text) {
-  const LogLine line{level, current_scope.node, text};
+  const std::string clean = CleanText(text, text.size());
+  const LogLine line{level, current_scope.node, clean};
   if (current_scope.sink != nullptr && *current_scope.sink) return (*current_scope.sink)(line);
   std::shared_ptr<const LogSink> sink;
   {

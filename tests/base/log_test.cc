@@ -59,6 +59,15 @@ TEST(LogTest, LineNamesNodeAndLevel) {
   EXPECT_TRUE(absl::EndsWith(pipe.ReadUntil("\n"), "Z hawser node 7 warning: something\n"));
 }
 
+TEST(LogTest, ControlCharactersAndInvalidBytesDoNotReachSink) {
+  std::string logged;
+  const LogSink sink = [&](const LogLine& line) { logged = std::string(line.text); };
+  const LogScope scope(7, &sink);
+  const std::string readable = std::string(1000, 'x') + "\xc3\xb6";
+  Log(LogLevel::kInfo, readable + "\x1b[2J\n\xc2\x9b\xff");
+  EXPECT_EQ(logged, readable + "?[2J???");
+}
+
 TEST(LogTest, LinesAreCountedIfNobodyReadsStderr) {
   StderrPipe pipe;
   // More than the pipe and the queue can hold. Without the queue, this would never return.

@@ -4,6 +4,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "base/clean_text.h"
 #include "base/log.h"
 #include "base/released_by_call.h"
 #include "transport/calls/call_message.h"
@@ -26,6 +27,11 @@ absl::Status Endpoints::Add(absl::string_view name, Handler handler, EndpointOpt
     return absl::InvalidArgumentError(absl::StrCat("the name of an endpoint must have 1 to ",
                                                    kEndpointNameBytesMax, " bytes, but has ",
                                                    name.size()));
+  }
+  if (!IsCleanText(name)) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("the name of endpoint \"", CleanText(name, name.size()),
+                     "\" contains a control character or invalid UTF-8"));
   }
   if (absl::StartsWith(name, kTransferPrefix)) {
     return absl::InvalidArgumentError(

@@ -16,6 +16,7 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
+#include "base/clean_text.h"
 #include "transport/connection.h"
 
 namespace hawser {
@@ -25,8 +26,10 @@ constexpr size_t kHostBytesMax = 253;
 static_assert(offsetof(sockaddr_in, sin_port) == offsetof(sockaddr_in6, sin6_port));
 
 absl::Status BadAddress(absl::string_view text, absl::string_view why) {
-  return absl::InvalidArgumentError(absl::StrCat("address \"", absl::Utf8SafeCHexEscape(text),
-                                                 "\": ", why, "; use host:port or [ipv6]:port"));
+  const std::string shown =
+      IsCleanText(text) ? absl::Utf8SafeCHexEscape(text) : absl::CHexEscape(text);
+  return absl::InvalidArgumentError(
+      absl::StrCat("address \"", shown, "\": ", why, "; use host:port or [ipv6]:port"));
 }
 
 // Returns why `host`, which is not an IPv6 address, can be neither a name nor an IPv4 address.
@@ -39,7 +42,6 @@ std::string ProblemOf(absl::string_view host) {
     const auto byte = static_cast<unsigned char>(c);
     // Names in /etc/hosts can contain characters that are not ASCII.
     if (absl::ascii_isalnum(byte) || byte >= 0x80 || c == '.' || c == '-' || c == '_') continue;
-    if (absl::ascii_iscntrl(byte)) return "the host contains a control character";
     return absl::StrCat("the host contains \"", absl::string_view(&c, 1), "\"");
   }
   return "";
@@ -86,6 +88,9 @@ absl::StatusOr<Address> ParseAddress(absl::string_view text) {
   uint32_t port = 0;
   if (!absl::SimpleAtoi(text.substr(colon + 1), &port) || port > 65535) {
     return BadAddress(text, "the port must be a number from 0 to 65535");
+  }
+  if (!IsCleanText(host)) {
+    return BadAddress(text, "the host contains a control character or invalid UTF-8");
   }
   Address address;
   address.port = static_cast<uint16_t>(port);

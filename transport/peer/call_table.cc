@@ -1,11 +1,13 @@
 #include "transport/peer/call_table.h"
 
 #include <algorithm>
+#include <string>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
 #include "transport/peer/peer.h"
+#include "transport/wire/clean_text.h"
 
 namespace hawser {
 
@@ -216,7 +218,13 @@ CloseReason CallTable::OnResponse(const DecodedMessage& decoded, Lease lease) {
   CallResult result;
   result.lease = std::move(lease);
   result.status = response.status;
-  (ok ? result.response : result.text) = response.bytes;
+  std::string text;
+  if (ok) {
+    result.response = response.bytes;
+  } else {
+    text = CleanText(response.bytes);
+    result.text = text;
+  }
   EndWithResponse(response.to_append, decoded.group, response.number, std::move(result));
   return CloseReason::kNone;
 }

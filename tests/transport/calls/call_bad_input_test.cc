@@ -136,6 +136,17 @@ TEST_F(CallBadInputTest, OnlyTheMatchingResponseEndsACall) {
   EXPECT_EQ(ends, 1);
 }
 
+TEST_F(CallBadInputTest, ErrorTextOfPeerIsCleanedAndLimited) {
+  raw_.acknowledge = false;
+  std::string text;
+  const CallId id =
+      node_->Call(1, "any", "", 0, [&](CallResult result) { text = std::string(result.text); });
+  const std::string sent = "\x1b[2J\n\xc2\x9b\xff" + std::string(300, 'x');
+  Send(ViewOf(CallResponse{id, false, CallStatus::kServerError, sent}, &entry_));
+  ASSERT_TRUE(cluster_.RunUntil([&] { return !text.empty(); }));
+  EXPECT_EQ(text, "?[2J???" + std::string(249, 'x'));
+}
+
 TEST_F(CallBadInputTest, TooManyCallsCloseTheLink) {
   for (uint64_t i = 1; i <= uint64_t{4} * kCallsMax; ++i) {
     Send(ViewOf(CallRequest{i, 0, "later", "x"}, &entry_));

@@ -307,6 +307,11 @@ TEST_F(CallTest, InvalidOrDuplicateEndpointNameIsRejected) {
   EXPECT_TRUE(absl::IsAlreadyExists(a_->RegisterEndpoint("one", handler)));
   EXPECT_TRUE(absl::IsInvalidArgument(a_->RegisterEndpoint("", handler)));
   EXPECT_TRUE(absl::IsInvalidArgument(a_->RegisterEndpoint(std::string(65, 'x'), handler)));
+  EXPECT_TRUE(a_->RegisterEndpoint("n\xc3\xb6rd 1", handler).ok());
+  for (const char* name : {"a\n", "a\xc2\x9b", "a\xff"}) {
+    EXPECT_EQ(a_->RegisterEndpoint(name, handler).message(),
+              "the name of endpoint \"a?\" contains a control character or invalid UTF-8");
+  }
 }
 
 }  // namespace

@@ -77,6 +77,8 @@ TEST(AddressTest, ErrorNamesTheProblem) {
       {"10.0.0.256:7000", "not a valid IPv4 address"},
       {"node\x1b[31m:7000",
        "address \"node\\x1b[31m:7000\": the host contains a control character"},
+      {"node\xc2\x9b:7000", "\"node\\xc2\\x9b:7000\": the host contains a control character"},
+      {"node\xff:7000", "\"node\\xff:7000\": the host contains a control character or invalid"},
       {"*:7000", "0.0.0.0"},
       {"http://node:7000", "the host contains \":\""},
       {"[fe80::1]:7000", "needs a network interface of this machine, as in fe80::1%eth0"},

@@ -61,16 +61,23 @@ class LinkRecorder::File {
   }
 
  private:
+  // True if another writer has locked the file of `fd`; otherwise, locks it. The kernel removes the
+  // lock when the writer has ended, even if it was killed. Recording also works on file systems
+  // without locks.
+  static bool IsTaken(int fd) { return flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK; }
+
   void Open() {
-    // The file contains messages in plain text, so only the owner may read it.
-    fd_ = open(path_.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-    if (fd_ < 0) return GiveUp(std::strerror(errno));
-    // The kernel removes the lock when the writer has ended, even if it was killed. Recording also
-    // works on file systems without locks.
-    if (flock(fd_, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
-      return GiveUp("another transport writes this file; each needs a directory of its own");
-    }
-    if (ftruncate(fd_, 0) != 0) return GiveUp(std::strerror(errno));
+    constexpr char kTaken[] =
+        "another transport writes this file; each needs a directory of its own";
+    fd_ = open(path_.c_str(), O_WRONLY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd_ >= 0 && IsTaken(fd_)) return GiveUp(kTaken);
+    // The file contains messages in plain text, so only the owner may read it. An earlier file can
+    // have another mode or owner, further names, or readers, so the file is always a new one.
+    if (unlink(path_.c_str()) != 0 && errno != ENOENT) return GiveUp(std::strerror(errno));
+    Stop();
+    fd_ = open(path_.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (fd_ < 0) return GiveUp(errno == EEXIST ? kTaken : std::strerror(errno));
+    if (IsTaken(fd_)) return GiveUp(kTaken);
     Put(kRecordingMagic, "");
   }
 

@@ -215,6 +215,26 @@ TEST(LinkRecorderTest, LaterTransportReplacesFile) {
   EXPECT_EQ(FramesIn(directory + "/link1-grpc.sent"), std::vector<std::string>{"short"});
 }
 
+TEST(LinkRecorderTest, RecordingOverEarlierFileOrLinkIsNewAndPrivate) {
+  const std::string directory = MakeDirectory("private");
+  const std::string other = directory + "/other";
+  const std::string paths[] = {directory + "/link1-grpc.sent", directory + "/link2-grpc.sent"};
+  std::ofstream(other) << "unchanged";
+  ASSERT_EQ(chmod(other.c_str(), 0644), 0);
+  ASSERT_EQ(link(other.c_str(), paths[0].c_str()), 0);
+  ASSERT_EQ(symlink(other.c_str(), paths[1].c_str()), 0);
+  for (const uint64_t link : {1, 2}) {
+    LinkRecorder(directory).OnSent(link, LinkKind::kGrpc, "secret");
+  }
+  EXPECT_EQ(BytesOf(other), "unchanged");
+  for (const std::string& path : paths) {
+    struct stat status = {};
+    ASSERT_EQ(lstat(path.c_str(), &status), 0);
+    EXPECT_EQ(status.st_mode, S_IFREG | 0600u) << path;
+    EXPECT_EQ(FramesIn(path), std::vector<std::string>{"secret"});
+  }
+}
+
 TEST(LinkRecorderTest, CompleteRecordingLogsNothing) {
   logged.clear();
   SetLogSink([](const LogLine& line) { absl::StrAppend(&logged, line.text, "\n"); });

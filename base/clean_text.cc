@@ -1,4 +1,4 @@
-#include "transport/wire/clean_text.h"
+#include "base/clean_text.h"
 
 #include <cstdint>
 
@@ -52,5 +52,7 @@ std::string CleanText(absl::string_view text, size_t bytes_max) {
   }
   return clean;
 }
+
+bool IsCleanText(absl::string_view text) { return CleanText(text, text.size()) == text; }
 
 }  // namespace hawser
