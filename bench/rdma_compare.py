@@ -164,7 +164,8 @@ def link(options, kind, size, wait, test, slot=None):
 
 
 def replicate(options, contestant, depth):
-    serving = subprocess.Popen(on_core(1, [options.replicate, f"--serve={options.addresses[1]}"]),
+    serving = subprocess.Popen(on_core(1, [options.replicate, f"--serve={options.addresses[1]},"
+                                           + options.addresses[0]]),
                                stdout=subprocess.DEVNULL)
     try:
         wait_for_port(REPLICATE_PORT)

@@ -13,9 +13,11 @@ import html
 import json
 import math
 import os
+import re
 import statistics
 import sys
 from collections import Counter, defaultdict
+from typing import Any
 
 sys.dont_write_bytecode = True  # An installation must not get files that its list lacks.
 from plots import Plot, by_rate, short  # noqa: E402
@@ -171,7 +173,7 @@ def header(results):
         f"placement {results['placement']}, "
         f"{entries} {'entry' if entries == 1 else 'entries'} per message")
     lines += [
-        f"{origin(results)}. Command: `{results['command']}`.",
+        f"{origin(results)}. Command: {results['command']}",
         f"A leader and {followers} {'follower' if followers == 1 else 'followers'}, "
         f"{layout}, a response to "
         f"{'each message' if every == 1 else f'every {every} messages'}. Followers "
@@ -183,15 +185,22 @@ def header(results):
     return lines
 
 
+def markdown_text(text: str) -> str:
+    """Escapes what would begin a tag, a link, a cell or other markup."""
+    return re.sub(r"[\\`*<\[|&]", r"\\\g<0>", text)
+
+
 def markdown_table(columns, rows):
     align = ["---"] + ["--:"] * (len(columns) - 1)
-    return ["| " + " | ".join(cells) + " |" for cells in [columns, align, *rows]]
+    return ["| " + " | ".join(map(markdown_text, cells)) + " |"
+            for cells in [columns, align, *rows]]
 
 
 def markdown(results):
-    lines = ["\n\n".join([*header(results), *(f"**{text}**" for text in warnings(results))])]
+    lines = ["\n\n".join([*map(markdown_text, header(results)),
+                          *(f"**{markdown_text(text)}**" for text in warnings(results))])]
     for name, cases in workloads(results):
-        lines += ["", f"**{name}**", "",
+        lines += ["", f"**{markdown_text(name)}**", "",
                   *markdown_table(*latency_table(cases, results["reference"])), "",
                   "Costs per entry:", "",
                   *markdown_table(*cost_table(cases, results["measurements"]))]
@@ -246,8 +255,8 @@ def write_hgrm(all_results, directory):
         for workload, contestants in distributions(results).items():
             title = workload.replace(", ", "-").replace(" ", "").replace("/", "-per-")
             for name, buckets in contestants.items():
-                path = f"{directory}/{number}-{title}-{name.replace(' ', '-')}.hgrm"
-                write(path, hgrm(buckets))
+                file = re.sub(r"[ /]", "-", f"{number}-{title}-{name}.hgrm")
+                write(os.path.join(directory, file), hgrm(buckets))
 
 
 # --- Plots and the HTML page ---
@@ -307,13 +316,11 @@ def html_page(all_results):
         page += "<h2>Summary</h2>" + html_table(*summary_table(results))
         page += "".join(f"<p><strong>{html.escape(text)}</strong></p>"
                         for text in warnings(results))
-        for paragraph in header(results):
-            text = html.escape(paragraph.replace("`", ""))
-            page += f"<p class=quiet>{text}</p>"
+        page += "".join(f"<p class=quiet>{html.escape(text)}</p>" for text in header(results))
         page += "".join(rate_plots(results))
         found = distributions(results)
         for name, cases in workloads(results):
-            page += (f"<h2>{name}</h2>" + distribution_plot(found[name])
+            page += (f"<h2>{html.escape(name)}</h2>" + distribution_plot(found[name])
                      + html_table(*latency_table(cases, results["reference"]))
                      + "<p class=quiet>Costs per entry:</p>"
                      + html_table(*cost_table(cases, results["measurements"])))
@@ -323,9 +330,20 @@ def html_page(all_results):
             "</html>\n")
 
 
+def printable(value: Any) -> Any:
+    """Returns a value of JSON whose texts have a question mark for each unprintable character."""
+    if isinstance(value, dict):
+        return {key: printable(each) for key, each in value.items()}
+    if isinstance(value, list):
+        return [printable(each) for each in value]
+    if isinstance(value, str):
+        return "".join(character if character.isprintable() else "?" for character in value)
+    return value
+
+
 def read(path):
     with open(path, encoding="utf-8") as file:
-        results = json.load(file)
+        results = printable(json.load(file))
     if results.get("benchmark") != "replicate" or results.get("schema_version") != 2:
         sys.exit(f"{path} was not written by this version of hawser-bench")
     return results

@@ -43,7 +43,8 @@ def measure(replicate: Path, contestant: str) -> Iterator[float]:
         leader, follower = (stack.enter_context(closing(Host(number))) for number in (1, 2))
         leader.use_congestion_control("cubic")
         server = stack.enter_context(subprocess.Popen(
-            follower.inside(str(replicate), f"--serve={follower.ip}"), stdout=subprocess.DEVNULL))
+            follower.inside(str(replicate), f"--serve={follower.ip},{leader.ip}"),
+            stdout=subprocess.DEVNULL))
         stack.callback(server.kill)
         until("the follower's port", lambda: expect(_is_listening(server.pid), "it is closed"))
         with competing_flow.leaving(leader):

@@ -97,7 +97,7 @@ absl::StatusOr<CheckPlan> PlanCheck(const CheckFlags& flags) {
 absl::Status Lead(CheckPlan plan, const MachineFacts& own, Partner* partner, CheckReport* report) {
   absl::StatusOr<MachineFacts> other = own;
   if (plan.hosts.size() > 1) {
-    other = partner->Connect(plan.hosts[1], own, report);
+    other = partner->Connect(plan, own, report);
     if (!other.ok()) return other.status();
     report->AddMachine(2, *other);
     if (other->settings() != own.settings()) {
@@ -146,7 +146,7 @@ Outcome Conduct(const CheckPlan& plan, MachineFacts own, const std::string& titl
                              " on the other machine. The check needs TCP port ", kServePort, "."));
   }
   if (!leads) {
-    const absl::StatusOr<Outcome> outcome = ServeCheck(plan.hosts[0], own, PrintNow);
+    const absl::StatusOr<Outcome> outcome = ServeCheck(plan, own, PrintNow);
     return outcome.ok() ? *outcome : report.Finish(outcome.status());
   }
   Outcome outcome = report.Finish(Lead(plan, own, &partner, &report));

@@ -18,8 +18,8 @@
 #include "bench/contestants/hawser_node.h"
 #include "bench/replication/control_channel.h"
 #include "bench/replication/member_process.h"
+#include "bench/replication/remote_setup.h"
 #include "bench/support/clock.h"
-#include "bench/support/network.h"
 #include "transport/content_io.h"
 
 namespace hawser::bench::check {
@@ -59,8 +59,11 @@ class CheckNode : private RaftHandler {
     node_.Stop();
   }
 
-  // Returns the address at which the node listens.
-  absl::StatusOr<std::string> Start() {
+  // Returns the port at which the node listens.
+  absl::StatusOr<int> Start() {
+    if (absl::Status allowed = CheckRemoteSetup(setup_, kMemberControlFd); !allowed.ok()) {
+      return allowed;
+    }
     node_.StopLogging();
     if (absl::Status prepared = PrepareCuts(); !prepared.ok()) return prepared;
     const absl::StatusOr<int> port = node_.Listen(this);
@@ -68,7 +71,7 @@ class CheckNode : private RaftHandler {
     const std::vector<std::string> addresses(setup_.followers().begin(), setup_.followers().end());
     if (absl::Status added = node_.AddPeer(peer_, addresses); !added.ok()) return added;
     sender_ = std::thread([this] { SendEntries(); });
-    return HostPort(setup_.host(), *port);
+    return *port;
   }
 
   void Apply(const NodeRequest& request) {
@@ -243,13 +246,13 @@ int RunNode() {
   if (!message.ok() || !setup.ParseFromString(*message)) return 1;
   CheckNode node(setup);
   NodeState state;
-  const absl::StatusOr<std::string> address = node.Start();
-  if (!address.ok()) {
-    state.set_error(std::string(address.status().message()));
+  const absl::StatusOr<int> port = node.Start();
+  if (!port.ok()) {
+    state.set_error(std::string(port.status().message()));
     control.Send(state.SerializeAsString()).IgnoreError();
     return 1;
   }
-  state.set_address(*address);
+  state.set_port(*port);
   while (control.Send(state.SerializeAsString()).ok()) {
     NodeRequest request;
     message = control.Receive();

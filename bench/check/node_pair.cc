@@ -7,7 +7,9 @@
 #include "absl/time/clock.h"
 #include "bench/check/check_node.h"
 #include "bench/check/check_report.h"
+#include "bench/replication/peer_text.h"
 #include "bench/support/clock.h"
+#include "bench/support/network.h"
 #include "bench/support/tls_files.h"
 #include "bench/support/workload.h"
 
@@ -47,13 +49,13 @@ absl::Status NodePair::StartNode(const CheckPlan& plan, int node, const Credenti
   const std::string& host = node == 0 ? plan.hosts.front() : plan.hosts.back();
   absl::StatusOr<std::unique_ptr<MemberProcess>> process =
       host == plan.hosts.front() ? MemberProcess::Start(kNodeName, {})
-                                 : MemberProcess::StartOn(host, kNodeName);
+                                 : MemberProcess::StartOn(host, plan.hosts.front(), kNodeName);
   if (!process.ok()) return NotReady(process.status().message());
   processes_[node] = *std::move(process);
   Setup setup;
   setup.set_node(node == 0 ? kLeaderNode : FollowerNode(0));
   setup.set_host(host);
-  if (node == 0) setup.add_followers(states_[1].address());
+  if (node == 0) setup.add_followers(HostPort(plan.hosts.back(), states_[1].port()));
   *setup.mutable_tls() = credentials;
   for (const char* option : kQuickReturn) setup.mutable_workload()->add_options(option);
   setup.mutable_workload()->MergeFrom(plan.workload);
@@ -65,7 +67,7 @@ absl::Status NodePair::Exchange(int node, const std::string& request) {
   control.Send(request).IgnoreError();  // The response is then missing.
   const absl::StatusOr<std::string> response = control.ReceiveWithin(kResponseMs);
   NodeState& state = states_[node];
-  if (!response.ok() || !state.ParseFromString(*response)) {
+  if (!response.ok() || !ParsePrintable(*response, LineBreaks::kReplaced, &state)) {
     return Fault(absl::StrCat(NodeText(node), " has crashed or hangs"));
   }
   if (!state.error().empty()) {

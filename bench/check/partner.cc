@@ -10,6 +10,7 @@
 #include "absl/time/time.h"
 #include "bench/check/check_node.h"
 #include "bench/replication/member_process.h"
+#include "bench/replication/peer_text.h"
 #include "bench/support/clock.h"
 #include "bench/support/network.h"
 
@@ -40,14 +41,17 @@ absl::Status OtherHasEnded() {
 absl::StatusOr<Note> ReceiveNote(ControlChannel* channel, int timeout_ms = kNoteMs) {
   const absl::StatusOr<std::string> message = channel->ReceiveWithin(timeout_ms);
   Note note;
-  if (!message.ok() || !note.ParseFromString(*message)) return OtherHasEnded();
+  if (!message.ok() || !ParsePrintable(*message, LineBreaks::kKept, &note)) return OtherHasEnded();
   return note;
 }
 
-// Returns the first connection that begins with facts. A test of the firewall can come before it.
-absl::StatusOr<std::unique_ptr<ControlChannel>> AcceptLeader(int listener) {
+// Returns the first connection from `host` that begins with facts. A test of the firewall can come
+// before it.
+absl::StatusOr<std::unique_ptr<ControlChannel>> AcceptLeader(int listener,
+                                                             const std::string& host) {
   for (pollfd waiting = {listener, POLLIN, 0}; poll(&waiting, 1, kStartMs) > 0;) {
-    const absl::StatusOr<int> fd = AcceptTcp(listener);
+    const absl::StatusOr<int> fd = AcceptFromLeader(listener, host);
+    if (absl::IsPermissionDenied(fd.status())) continue;
     if (!fd.ok()) return NotReady(fd.status().message());
     auto channel = std::make_unique<ControlChannel>(*fd);
     if (ReceiveNote(channel.get(), kFirstNoteMs).value_or(Note()).has_facts()) return channel;
@@ -57,12 +61,13 @@ absl::StatusOr<std::unique_ptr<ControlChannel>> AcceptLeader(int listener) {
 
 }  // namespace
 
-absl::StatusOr<MachineFacts> Partner::Connect(const std::string& host, const MachineFacts& own,
+absl::StatusOr<MachineFacts> Partner::Connect(const CheckPlan& plan, const MachineFacts& own,
                                               CheckReport* report) {
   const int64_t deadline_ns = NowNs() + int64_t{kStartMs} * 1'000'000;
   absl::StatusOr<int> fd;
   absl::Status shown;
-  while (fd = ConnectTcp(HostPort(host, kServePort), kConnectSeconds), !fd.ok()) {
+  const std::string address = HostPort(plan.hosts[1], kServePort);
+  while (fd = ConnectTcp(address, plan.hosts[0], kConnectSeconds), !fd.ok()) {
     // The error tells a firewall from a command that has not started.
     if (std::exchange(shown, fd.status()) != fd.status()) {
       report->Show(absl::StrCat(shown.message(), "; trying again"));
@@ -111,11 +116,12 @@ void Partner::Tell(const Note& note) {
   if (channel_ != nullptr) channel_->Send(note.SerializeAsString()).IgnoreError();
 }
 
-absl::StatusOr<Outcome> ServeCheck(const std::string& host, const MachineFacts& own,
+absl::StatusOr<Outcome> ServeCheck(const CheckPlan& plan, const MachineFacts& own,
                                    const CheckReport::Printer& print) {
-  const absl::StatusOr<int> listener = ListenTcp(HostPort(host, kServePort));
+  const absl::StatusOr<int> listener = ListenTcp(HostPort(plan.hosts[0], kServePort));
   if (!listener.ok()) return NotReady(listener.status().message());
-  const absl::StatusOr<std::unique_ptr<ControlChannel>> leader = AcceptLeader(*listener);
+  const absl::StatusOr<std::unique_ptr<ControlChannel>> leader =
+      AcceptLeader(*listener, plan.hosts[1]);
   if (!leader.ok()) return leader.status();
   ControlChannel& channel = **leader;
   Note facts;
@@ -123,7 +129,7 @@ absl::StatusOr<Outcome> ServeCheck(const std::string& host, const MachineFacts& 
   channel.Send(facts.SerializeAsString()).IgnoreError();
   std::array<pollfd, 2> polls = {{{*listener, POLLIN, 0}, {channel.fd(), POLLIN, 0}}};
   for (std::string member = kNodeName; poll(polls.data(), polls.size(), kSilenceMs) > 0;) {
-    if (polls[0].revents != 0) ServeMember(*listener, member);
+    if (polls[0].revents != 0) ServeMember(*listener, plan.hosts[1], member);
     if (polls[1].revents == 0) continue;
     const absl::StatusOr<Note> note = ReceiveNote(&channel);
     if (!note.ok()) break;

@@ -13,6 +13,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "bench/check/check.pb.h"
+#include "bench/check/check_plan.h"
 #include "bench/check/check_report.h"
 #include "bench/replication/control_channel.h"
 
@@ -23,9 +24,9 @@ namespace hawser::bench::check {
 // There is one per leading command. It owns the socket. Threads: the main thread.
 class Partner {
  public:
-  // Waits until the command at the IP address `host` has started, and returns its facts. Shows
-  // why it cannot be reached meanwhile.
-  absl::StatusOr<MachineFacts> Connect(const std::string& host, const MachineFacts& own,
+  // Waits until the command on the other machine has started, and returns its facts. Shows why it
+  // cannot be reached meanwhile.
+  absl::StatusOr<MachineFacts> Connect(const CheckPlan& plan, const MachineFacts& own,
                                        CheckReport* report);
 
   // Returns NotReady() if the partner was connected, and has ended or does not respond.
@@ -44,9 +45,9 @@ class Partner {
   std::unique_ptr<ControlChannel> channel_;
 };
 
-// Works as the partner at the IP address `host`, and prints the progress. Returns the outcome of
-// the leading command, or NotReady() if that does not start, or ends early.
-absl::StatusOr<Outcome> ServeCheck(const std::string& host, const MachineFacts& own,
+// Works as the partner, for no address but that of the other machine, and prints the progress.
+// Returns the outcome of the leading command, or NotReady() if that does not start, or ends early.
+absl::StatusOr<Outcome> ServeCheck(const CheckPlan& plan, const MachineFacts& own,
                                    const CheckReport::Printer& print);
 
 }  // namespace hawser::bench::check

@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "bench/replication/host.h"
 #include "bench/replication/member.h"
+#include "bench/replication/peer_text.h"
 #include "bench/support/clock.h"
 #include "bench/support/network.h"
 #include "bench/support/workload.h"
@@ -30,9 +31,14 @@ std::string AdminAddress(const std::string& first, int number) {
   return address.ToString();
 }
 
-// Returns the host of a member. The leader is member 0.
+// True if a member runs on this machine. The leader is member 0.
+bool RunsHere(const std::vector<std::string>& hosts, int number) {
+  return number == 0 || hosts.size() == 1;
+}
+
+// Returns the host of a member.
 const std::string& HostOf(const std::vector<std::string>& hosts, int number) {
-  if (number == 0 || hosts.size() == 1) return hosts[0];
+  if (RunsHere(hosts, number)) return hosts[0];
   return hosts[1 + static_cast<size_t>(number - 1) % (hosts.size() - 1)];
 }
 
@@ -86,9 +92,9 @@ absl::StatusOr<std::unique_ptr<Cluster>> Cluster::Start(const ClusterPlan& plan,
 absl::Status Cluster::StartMember(const ClusterPlan& plan, int number) {
   const std::string name = number == 0 ? "leader" : absl::StrCat("follower", number - 1);
   absl::StatusOr<std::unique_ptr<MemberProcess>> process =
-      number == 0 || plan.hosts.size() == 1
+      RunsHere(plan.hosts, number)
           ? MemberProcess::Start(name, plan.cores[static_cast<size_t>(number)])
-          : MemberProcess::StartOn(HostOf(plan.hosts, number), name);
+          : MemberProcess::StartOn(HostOf(plan.hosts, number), plan.hosts[0], name);
   if (!process.ok()) return process.status();
   members_.push_back(Member{*std::move(process), {}, {}});
   return absl::OkStatus();
@@ -98,7 +104,10 @@ absl::Status Cluster::SetUp(const ClusterPlan& plan, int number, Setup setup,
                             std::vector<std::string>* followers) {
   setup.set_node(number == 0 ? kLeaderNode : FollowerNode(number - 1));
   setup.set_host(HostOf(plan.hosts, number));
-  setup.set_admin_address(AdminAddress(plan.admin_address, number));
+  if (RunsHere(plan.hosts, number)) {
+    setup.set_admin_address(AdminAddress(plan.admin_address, number));
+  }
+  if (number > 0) setup.mutable_workload()->clear_records();
   if (!plan.credentials.empty()) {
     *setup.mutable_tls() = plan.credentials[static_cast<size_t>(number)];
   }
@@ -111,7 +120,7 @@ absl::Status Cluster::SetUp(const ClusterPlan& plan, int number, Setup setup,
   absl::StatusOr<Response> ready = Expect(&member, kStartTimeoutMs);
   if (!ready.ok()) return ready.status();
   member.host = ready->host();
-  if (number > 0) followers->push_back(ready->address());
+  if (number > 0) followers->push_back(HostPort(HostOf(plan.hosts, number), ready->port()));
   return absl::OkStatus();
 }
 
@@ -216,7 +225,7 @@ absl::Status Cluster::ReceiveAny(int timeout_ms) {
     MemberProcess& process = *members_[i].process;
     Response response;
     const absl::StatusOr<std::string> message = process.control().Receive();
-    if (!message.ok() || !response.ParseFromString(*message)) {
+    if (!message.ok() || !ParsePrintable(*message, LineBreaks::kReplaced, &response)) {
       const absl::Status stopped = process.Stop(kStopTimeoutMs);
       return absl::UnavailableError(absl::StrCat("the ", process.name(), " exited",
                                                  stopped.ok() ? "" : ": ", stopped.message()));

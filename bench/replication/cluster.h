@@ -26,7 +26,7 @@ struct ClusterPlan {
   // The credentials of each member, the leader's first. Empty: no TLS.
   std::vector<Credentials> credentials;
   // The address of the leader's admin server, such as "127.0.0.1:7101". Follower i, counted from 0,
-  // uses the port i + 1 above it. Empty: no admin servers.
+  // uses the port i + 1 above it, if it runs on this machine. Empty: no admin servers.
   std::string admin_address;
   bool count_system_calls = false;
 };

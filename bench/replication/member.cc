@@ -21,9 +21,9 @@
 #include "bench/replication/control_channel.h"
 #include "bench/replication/host.h"
 #include "bench/replication/member_process.h"
+#include "bench/replication/remote_setup.h"
 #include "bench/replication/usage_meter.h"
 #include "bench/support/clock.h"
-#include "bench/support/network.h"
 
 namespace hawser::bench {
 namespace {
@@ -126,7 +126,7 @@ int RunFollower(ControlChannel* control, const Setup& setup, const UsageMeter& m
   const absl::StatusOr<int> port = side->Listen(setup.host());
   OrFail(control, port.status());
   Response ready;
-  ready.set_address(HostPort(setup.host(), *port));
+  ready.set_port(*port);
   *ready.mutable_host() = DescribeHost();
   Send(control, ready);
   std::thread requests([&] {
@@ -147,6 +147,7 @@ int RunMember() {
   if (setup.version() != kProtocolVersion) {
     Fail(&control, "the machines run different versions of this program");
   }
+  OrFail(&control, CheckRemoteSetup(setup, control.fd()));
   const Contestant* const contestant = FindContestant(setup.workload().contestant());
   if (contestant == nullptr) {
     Fail(&control, absl::StrCat("unknown contestant ", setup.workload().contestant()));

@@ -4,7 +4,7 @@
 // Runs a leader or a follower in a member process. The coordinator sends a Request for each step,
 // and the member sends a Response:
 //
-//     setup        connects a leader, or returns the address of a follower
+//     setup        connects a leader, or returns the port of a follower
 //     phase        runs a measurement (leader only)
 //     read_usage   returns the resources that the member has used, and whether it has left its link
 //     stop         ends the member, without a response
@@ -14,7 +14,7 @@
 namespace hawser::bench {
 
 // Increase this number when the meaning of a message between coordinator and members changes.
-inline constexpr int kProtocolVersion = 2;
+inline constexpr int kProtocolVersion = 3;
 
 // Runs a member until it is stopped, and returns the exit status of the process.
 int RunMember();

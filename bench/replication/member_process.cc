@@ -5,9 +5,12 @@
 #include <unistd.h>
 
 #include <csignal>
+#include <cstdint>
+#include <cstdio>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "base/log.h"
 #include "bench/replicate.pb.h"
 #include "bench/support/network.h"
 #include "bench/support/process.h"
@@ -35,11 +38,13 @@ absl::StatusOr<std::unique_ptr<MemberProcess>> MemberProcess::Start(const std::s
 }
 
 absl::StatusOr<std::unique_ptr<MemberProcess>> MemberProcess::StartOn(const std::string& host,
+                                                                      const std::string& leader,
                                                                       const std::string& name) {
-  const absl::StatusOr<int> fd = ConnectTcp(HostPort(host, kServePort));
+  const absl::StatusOr<int> fd = ConnectTcp(HostPort(host, kServePort), leader);
   if (!fd.ok()) {
-    return absl::UnavailableError(absl::StrCat(
-        fd.status().message(), ": run the benchmark with --serve=", host, " on that machine"));
+    return absl::UnavailableError(absl::StrCat(fd.status().message(),
+                                               ": run the benchmark with --serve=", host, ",",
+                                               leader, " on that machine"));
   }
   return std::unique_ptr<MemberProcess>(new MemberProcess(name, 0, *fd));
 }
@@ -73,8 +78,17 @@ absl::Status MemberProcess::Stop(int timeout_ms) {
                           : absl::StrCat(name_, " exited with status ", WEXITSTATUS(status)));
 }
 
-void ServeMember(int listener, const std::string& name) {
-  const absl::StatusOr<int> fd = AcceptTcp(listener);
+absl::StatusOr<int> AcceptFromLeader(int listener, const std::string& leader) {
+  static uint64_t refusals = 0;
+  absl::StatusOr<int> fd = AcceptTcpFrom(listener, leader);
+  if (absl::IsPermissionDenied(fd.status()) && LogThis(++refusals)) {
+    std::fprintf(stderr, "hawser-bench: %s\n", std::string(fd.status().message()).c_str());
+  }
+  return fd;
+}
+
+void ServeMember(int listener, const std::string& leader, const std::string& name) {
+  const absl::StatusOr<int> fd = AcceptFromLeader(listener, leader);
   if (!fd.ok()) return;
   StartMember(name, {}, *fd).status().IgnoreError();
   close(*fd);
@@ -82,10 +96,10 @@ void ServeMember(int listener, const std::string& name) {
   }
 }
 
-absl::Status ServeMembers(const std::string& host) {
+absl::Status ServeMembers(const std::string& host, const std::string& leader) {
   const absl::StatusOr<int> listener = ListenTcp(HostPort(host, kServePort));
   if (!listener.ok()) return listener.status();
-  for (;;) ServeMember(*listener, "follower");
+  for (;;) ServeMember(*listener, leader, "follower");
 }
 
 }  // namespace hawser::bench

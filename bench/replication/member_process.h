@@ -37,8 +37,10 @@ class MemberProcess {
   // Starts a member on `cores` of this machine (on any core if `cores` is empty).
   static absl::StatusOr<std::unique_ptr<MemberProcess>> Start(const std::string& name,
                                                               const std::vector<int>& cores);
-  // Lets ServeMembers() start a member on the machine with the IP address `host`.
+  // Lets ServeMembers() start a member on the machine with the IP address `host`. `leader` is the
+  // address of this machine, which that one obeys.
   static absl::StatusOr<std::unique_ptr<MemberProcess>> StartOn(const std::string& host,
+                                                                const std::string& leader,
                                                                 const std::string& name);
   // Ends the process.
   ~MemberProcess();
@@ -62,15 +64,17 @@ class MemberProcess {
   ControlChannel control_;
 };
 
-// Accepts one connection of MemberProcess::StartOn(), and starts a member named `name` for it.
-void ServeMember(int listener, const std::string& name);
+// Accepts one connection. Logs it and returns PermissionDenied unless it comes from the IP address
+// `leader`.
+absl::StatusOr<int> AcceptFromLeader(int listener, const std::string& leader);
 
-// Starts a follower for each connection to this machine's IP address `host`, so that a coordinator
-// on another machine can run followers here. Returns only if it cannot listen.
-//
-// Everybody who can connect can start followers, which use the CPU, the network and up to 64 MiB of
-// disk space.
-absl::Status ServeMembers(const std::string& host);
+// Accepts one connection, and starts a member named `name` for it if it comes from `leader`.
+void ServeMember(int listener, const std::string& leader, const std::string& name);
+
+// Starts a follower for each connection from the IP address `leader` to this machine's IP address
+// `host`, so that a coordinator there can run followers here. Returns only if it cannot listen.
+// remote_setup.h limits what these followers do.
+absl::Status ServeMembers(const std::string& host, const std::string& leader);
 
 }  // namespace hawser::bench
 

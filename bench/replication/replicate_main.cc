@@ -44,6 +44,7 @@
 #include "bench/support/network.h"
 #include "bench/support/tls_files.h"
 #include "tools/flags/help.h"
+#include "transport/link/address.h"
 #include "transport/link/rdma/rdma_probe.h"
 
 ABSL_FLAG(std::vector<std::string>, check, {},
@@ -57,9 +58,10 @@ ABSL_FLAG(bool, overview, false,
 ABSL_FLAG(
     std::vector<std::string>, hosts, std::vector<std::string>({"127.0.0.1"}),
     "IP addresses of the members' machines; the first one must belong to this machine, and the "
-    "others must run this program with --serve=ADDRESS");
-ABSL_FLAG(std::string, serve, "",
-          "IP address of this machine at which a run on another machine can start followers");
+    "others must run this program with --serve=OWN,LEADER");
+ABSL_FLAG(std::vector<std::string>, serve, {},
+          "IP addresses of this machine and of the leader's, which is the only one that may start "
+          "followers here");
 ABSL_FLAG(std::string, line, "",
           "rate of a network line between the leader and the followers, which all run on this "
           "machine, for example 1gbit; needs root privileges");
@@ -106,10 +108,10 @@ ABSL_FLAG(
     std::string, record, "",
     "directory for recordings of the links of Hawser's leaders (docs/troubleshooting.md); times "
     "measured while recording are not valid results");
-ABSL_FLAG(
-    std::string, admin_address, "",
-    "listen address of the admin server of Hawser's leader, for example 127.0.0.1:7101; the "
-    "followers use the ports after it. hawserctl can then inspect the run (docs/operating.md)");
+ABSL_FLAG(std::string, admin_address, "",
+          "listen address of the admin server of Hawser's leader, for example 127.0.0.1:7101; the "
+          "followers on this machine use the ports after it. hawserctl can then inspect the run "
+          "(docs/operating.md)");
 ABSL_FLAG(bool, tls, false,
           "use TLS 1.3 with certificates that are created for the run and checked by both sides; "
           "only for contestants that can use TLS");
@@ -343,15 +345,16 @@ absl::StatusOr<std::unique_ptr<NetPair>> MakeLine(const std::string& rate, Repli
     return absl::InvalidArgumentError(
         absl::StrCat("'", rate, "' is not a rate such as 100mbit or 1gbit"));
   }
-  absl::StatusOr<std::unique_ptr<NetPair>> line = NetPair::Enter(
-      [] { PrintError(absl::StrCat("--line: ", ServeMembers(NetPair::kThere).message())); });
+  absl::StatusOr<std::unique_ptr<NetPair>> line = NetPair::Enter([] {
+    PrintError(absl::StrCat("--line: ", ServeMembers(NetPair::kThere, NetPair::kHere).message()));
+  });
   if (!line.ok()) return line;
   if (absl::Status shaped = (*line)->Shape(rate); !shaped.ok()) return shaped;
   (*line)->StartOther();
   flags->hosts = {NetPair::kHere, NetPair::kThere};
   if (flags->followers == 0) flags->followers = 2;
   for (int attempt = 0; attempt < kAttempts; ++attempt) {
-    if (MemberProcess::StartOn(NetPair::kThere, "follower").ok()) return line;
+    if (MemberProcess::StartOn(NetPair::kThere, NetPair::kHere, "follower").ok()) return line;
     absl::SleepFor(absl::Milliseconds(50));
   }
   return absl::UnavailableError("the followers do not start");
@@ -382,6 +385,20 @@ int CheckFabric(const std::vector<std::string>& command) {
   }
   const absl::StatusOr<int> code = check::RunCheck(flags, HAWSER_VERSION);
   return code.ok() ? *code : PrintError(code.status().message());
+}
+
+int ServeLeader(const std::vector<std::string>& hosts) {
+  SocketAddress leader;
+  if (hosts.size() != 2 || !ToSocketAddress(hosts[1], 0, &leader) ||
+      IsWildcard(HostOf(leader.get()))) {
+    return PrintError(
+        "--serve needs the IP address of this machine and that of the leader, for example "
+        "--serve=10.0.0.2,10.0.0.1");
+  }
+  std::printf("Followers can run at %s for the leader at %s. Stop with Ctrl-C.\n", hosts[0].c_str(),
+              hosts[1].c_str());
+  std::fflush(stdout);
+  return PrintError(ServeMembers(hosts[0], hosts[1]).message());
 }
 
 int Replicate(const std::vector<std::string>& command) {
@@ -457,10 +474,7 @@ int main(int argc, char** argv) {
       argc, argv,
       "Measures how fast a leader replicates entries to a majority over Hawser, plain TCP and "
       "plain gRPC streams. Each member is a separate process. See docs/benchmarking.md.");
-  if (const std::string host = absl::GetFlag(FLAGS_serve); !host.empty()) {
-    std::printf("Followers can run at %s. Stop with Ctrl-C.\n", host.c_str());
-    std::fflush(stdout);
-    return hawser::bench::PrintError(hawser::bench::ServeMembers(host).message());
-  }
+  const std::vector<std::string> serve = absl::GetFlag(FLAGS_serve);
+  if (!serve.empty()) return hawser::bench::ServeLeader(serve);
   return hawser::bench::Replicate(command);
 }

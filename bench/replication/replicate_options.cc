@@ -11,6 +11,7 @@
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
 #include "bench/replication/contestants.h"
+#include "bench/replication/remote_setup.h"
 #include "bench/support/workload.h"
 #include "transport/options.h"
 
@@ -239,6 +240,9 @@ absl::Status ParseWorkloads(const ReplicateFlags& flags, const Machine& machine,
   workload.set_records(flags.records);
   workload.set_registered_memory(flags.registered_memory);
   if (absl::Status status = ParseNodeOptions(flags.options, &workload); !status.ok()) return status;
+  if (absl::Status status = CheckRemoteOptions(workload); !status.ok() && flags.hosts.size() > 1) {
+    return absl::InvalidArgumentError(absl::StrCat("--options: ", status.message()));
+  }
   for (const auto& [least, most] : *sizes) {
     for (const Load& load : *loads) {
       workload.set_entry_bytes(static_cast<uint32_t>(least));

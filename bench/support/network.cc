@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstddef>
 #include <cstring>
@@ -130,11 +131,25 @@ std::string HostPort(absl::string_view host, int port) {
   return Address{std::string(host), static_cast<uint16_t>(port)}.ToString();
 }
 
-absl::StatusOr<int> ConnectTcp(const std::string& address, int timeout_s) {
+bool IsSameHost(const std::string& first, const std::string& second) {
+  std::array<uint8_t, 16> first_bytes{};
+  std::array<uint8_t, 16> second_bytes{};
+  return ParseIp(first, &first_bytes) && ParseIp(second, &second_bytes) &&
+         first_bytes == second_bytes;
+}
+
+absl::StatusOr<int> ConnectTcp(const std::string& address, const std::string& own_host,
+                               int timeout_s) {
   const absl::StatusOr<SocketAddress> parsed = ParseSocketAddress(address);
   if (!parsed.ok()) return parsed.status();
+  absl::StatusOr<SocketAddress> source = SocketAddress();
+  if (!own_host.empty()) source = SocketAddressOf({own_host, 0});
+  if (!source.ok()) return source.status();
   const int fd = socket(parsed->get()->sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
   if (fd < 0) return absl::ErrnoToStatus(errno, "socket");
+  if (source->is_ip() && bind(fd, source->get(), sizeof(source->storage)) != 0) {
+    return CloseWithError(fd, "cannot connect from " + own_host);
+  }
   if (!SetSendTimeout(fd, timeout_s) || connect(fd, parsed->get(), sizeof(parsed->storage)) != 0 ||
       !SetSendTimeout(fd, 0)) {
     if (errno == EINPROGRESS) errno = ETIMEDOUT;
@@ -147,6 +162,19 @@ absl::StatusOr<int> AcceptTcp(int listener) {
   const int fd = accept4(listener, nullptr, nullptr, SOCK_CLOEXEC);
   if (fd < 0) return absl::ErrnoToStatus(errno, "accept");
   return WithoutDelay(fd);
+}
+
+absl::StatusOr<int> AcceptTcpFrom(int listener, const std::string& host) {
+  SocketAddress caller;
+  socklen_t size = sizeof(caller.storage);
+  const int fd =
+      accept4(listener, reinterpret_cast<sockaddr*>(&caller.storage), &size, SOCK_CLOEXEC);
+  if (fd < 0) return absl::ErrnoToStatus(errno, "accept");
+  const std::string caller_host = HostOf(caller.get());
+  if (IsSameHost(caller_host, host)) return WithoutDelay(fd);
+  close(fd);
+  return absl::PermissionDeniedError(
+      absl::StrCat("refused a connection from ", caller_host, "; only ", host, " may connect"));
 }
 
 absl::StatusOr<int> ListenTcp(const std::string& address) {
@@ -169,6 +197,15 @@ absl::StatusOr<int> PortOf(int fd) {
     return absl::ErrnoToStatus(errno, "getsockname");
   }
   return hawser::PortOf(address.get());
+}
+
+absl::StatusOr<std::string> OwnHostOf(int fd) {
+  SocketAddress address;
+  socklen_t size = sizeof(address.storage);
+  if (getsockname(fd, reinterpret_cast<sockaddr*>(&address.storage), &size) != 0) {
+    return absl::ErrnoToStatus(errno, "getsockname");
+  }
+  return address.is_ip() ? HostOf(address.get()) : "";
 }
 
 absl::Status UsePrivateLoopback() {

@@ -109,6 +109,12 @@ class CheckTest(unittest.TestCase):
             socket.create_connection(("127.0.0.4", 7400)).close()
         second.read_until("All bytes were right")
 
+    def test_partner_obeys_only_the_other_address(self) -> None:
+        second = self.start("127.0.0.4,127.0.0.2")
+        self.expect(self.start("127.0.0.1,127.0.0.4"), NOT_READY, "other machine has ended")
+        second.read_until("refused a connection from 127.0.0.1")
+        self.start("127.0.0.2,127.0.0.4").read_until("All bytes were right")
+
     def test_pauses_of_the_fabric_count_as_false_alarms(self) -> None:
         command = self.start("rehearsal", "--seconds=3")
         command.read_until("Under load, for")

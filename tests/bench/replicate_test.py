@@ -5,6 +5,8 @@ import os
 import pathlib
 import subprocess
 import signal
+import socket
+import struct
 import sys
 import tempfile
 import time
@@ -17,6 +19,7 @@ STREAMDUMP = sys.argv.pop(1)
 
 MSG_APP = 3
 MSG_APP_RESP = 4
+SERVE_PORT = 7400
 
 
 def replicate(*arguments, launcher=()):
@@ -30,6 +33,13 @@ def wait_until(condition, what):
         if time.monotonic() > deadline:
             raise AssertionError(f"timed out waiting for {what}")
         time.sleep(0.01)
+
+
+def is_open(host: str, source: str) -> bool:
+    """True if the port of --serve accepts a connection from the address `source`."""
+    with socket.socket() as probe:
+        probe.bind((source, 0))
+        return probe.connect_ex((host, SERVE_PORT)) == 0
 
 
 def members_of(pid):
@@ -305,14 +315,47 @@ class ReplicateTest(unittest.TestCase):
         self.assertEqual(rates, sorted(rates))
         self.assertLess(results["summary"][-1]["median"]["entries_per_second"], 0.95 * rates[-1])
 
-    def test_follower_on_another_host(self):
-        # A follower at another address of this machine is started like one on another machine.
-        serving = subprocess.Popen([REPLICATE, "--serve=127.0.0.2"], stdout=subprocess.PIPE,
-                                   text=True)
-        self.addCleanup(serving.stdout.close)
-        self.addCleanup(serving.wait)
+    def serve(self, leader: str) -> "subprocess.Popen[str]":
+        """Serves `leader` at 127.0.0.2, and returns when the port is open."""
+        serving = self.enterContext(subprocess.Popen(
+            [REPLICATE, f"--serve=127.0.0.2,{leader}"], stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE, text=True))
         self.addCleanup(serving.kill)
         self.assertIn("Followers can run at 127.0.0.2", serving.stdout.readline())
+        wait_until(lambda: is_open("127.0.0.2", leader), "the port of --serve")
+        return serving
+
+    def test_server_obeys_only_its_leader(self) -> None:
+        serving = self.serve("127.0.0.5")
+        brief = ("--contestants=hawser", "--depth=1", "--entries=10", "--rounds=1")
+        self.assertEqual(replicate("--hosts=127.0.0.1,127.0.0.2", *brief).returncode, 1)
+        self.assertIn("refused a connection from 127.0.0.1", serving.stderr.readline())
+        for hosts in ("127.0.0.2", "127.0.0.2,0.0.0.0", "127.0.0.2,leader"):
+            self.check_refused("and that of the leader", f"--serve={hosts}")
+
+    def test_follower_on_another_host_gets_no_path(self) -> None:
+        self.serve("127.0.0.1")
+        hosts = "--hosts=127.0.0.1,127.0.0.2"
+        self.check_refused("leave out record_directory", hosts, "--options=record_directory=.")
+        directory = self.enterContext(tempfile.TemporaryDirectory())
+        self.run_to_json(hosts, f"--record={directory}", f"--records={REPORT}", "--entries=10",
+                         "--contestants=hawser,tcp", "--depth=1", "--rounds=1")
+
+    def test_text_of_a_follower_cannot_control_the_terminal(self) -> None:
+        server = self.enterContext(socket.create_server(("127.0.0.6", SERVE_PORT)))
+        server.settimeout(60)
+        run = self.enterContext(subprocess.Popen(
+            [REPLICATE, "--allow_debug_build", "--hosts=127.0.0.1,127.0.0.6"], text=True,
+            stderr=subprocess.PIPE))
+        self.addCleanup(run.kill)
+        error = b"a\x1b[2J\nb"
+        response = b"\x0a" + bytes([len(error)]) + error  # The field Response.error.
+        self.enterContext(server.accept()[0]).sendall(struct.pack("I", len(response)) + response)
+        self.assertIn("the follower0: a?[2J?b\n", run.communicate(timeout=60)[1])
+
+    def test_follower_on_another_host(self):
+        # A follower at another address of this machine is started like one on another machine.
+        serving = self.serve("127.0.0.1")
         _, results, _ = self.run_to_json("--hosts=127.0.0.1,127.0.0.2", "--entries=100", "--tls",
                                          "--rounds=2", "--depth=1,16")
         self.check_measurements(results)
@@ -321,7 +364,7 @@ class ReplicateTest(unittest.TestCase):
 
         done = replicate("--hosts=127.0.0.1,127.0.0.3", "--rounds=1", "--entries=1")
         self.assertEqual(done.returncode, 1)
-        self.assertIn("run the benchmark with --serve=127.0.0.3 on that machine", done.stderr)
+        self.assertIn("run the benchmark with --serve=127.0.0.3,127.0.0.1 on that machine", done.stderr)
 
     def test_tls(self):
         directory = tempfile.mkdtemp(dir=os.environ.get("TEST_TMPDIR"))

@@ -2,8 +2,10 @@
 """Tests that the reports of bench/report.py have the version and the benchmark's warnings."""
 
 import collections
+import json
 import os
 import sys
+import tempfile
 import unittest
 from typing import Any
 
@@ -71,6 +73,28 @@ class ReportScriptTest(unittest.TestCase):
     def test_open_loop_of_the_overview_does_not_count_as_a_busy_machine(self) -> None:
         results = results_with(foreign_cores=1, workload={"overview": {"name": "x"}, "rate": 100})
         self.check(results, "not reliable", is_expected=False)
+
+    def test_markup_in_a_result_stays_text(self) -> None:
+        marked = "<zz>[a](b)|"
+        host = collections.defaultdict(lambda: marked)
+        results = results_with(workload={"overview": {"name": marked}, "contestant": marked},
+                               hosts=[host], command=f"`{marked}", error=marked, reference=marked)
+        self.assertNotIn("<zz>", report.html_page([results]))
+        markdown = report.markdown(results)
+        self.assertIn(r"\<zz>\[a](b)\|", markdown)
+        self.assertNotRegex(markdown, r"(?<!\\)[<\[`]|\(b\)\|")
+
+    def test_control_characters_of_a_file_are_replaced(self) -> None:
+        file = self.enterContext(tempfile.NamedTemporaryFile("w", encoding="utf-8"))
+        json.dump({"benchmark": "replicate", "schema_version": 2,
+                   "hosts": [{"os": "µ\x1b[2J\n\x9b"}]}, file)
+        file.flush()
+        self.assertEqual(report.read(file.name)["hosts"], [{"os": "µ?[2J??"}])
+
+    def test_name_of_a_contestant_does_not_choose_a_directory(self) -> None:
+        directory = self.enterContext(tempfile.TemporaryDirectory())
+        report.write_hgrm([results_with(workload={"contestant": "a/b"})], directory)
+        self.assertEqual(os.listdir(directory), ["1-64B-depth1-a-b.hgrm"])
 
 
 if __name__ == "__main__":

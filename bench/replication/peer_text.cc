@@ -1,0 +1,54 @@
+#include "bench/replication/peer_text.h"
+
+#include <vector>
+
+#include "absl/strings/ascii.h"
+#include "google/protobuf/descriptor.h"
+
+namespace hawser::bench {
+namespace {
+
+std::string PrintableText(std::string text, LineBreaks line_breaks) {
+  for (char& byte : text) {
+    if (byte == '\n' && line_breaks == LineBreaks::kKept) continue;
+    if (!absl::ascii_isprint(static_cast<unsigned char>(byte))) byte = '?';
+  }
+  return text;
+}
+
+void MakePrintable(LineBreaks line_breaks, google::protobuf::Message* message) {
+  using Field = google::protobuf::FieldDescriptor;
+  const google::protobuf::Reflection& access = *message->GetReflection();
+  std::vector<const Field*> fields;
+  access.ListFields(*message, &fields);
+  for (const Field* const field : fields) {
+    const bool is_text = field->cpp_type() == Field::CPPTYPE_STRING;
+    if (!is_text && field->cpp_type() != Field::CPPTYPE_MESSAGE) continue;
+    if (field->is_repeated()) {
+      for (int i = 0; i < access.FieldSize(*message, field); ++i) {
+        if (is_text) {
+          const std::string text = access.GetRepeatedString(*message, field, i);
+          access.SetRepeatedString(message, field, i, PrintableText(text, line_breaks));
+        } else {
+          MakePrintable(line_breaks, access.MutableRepeatedMessage(message, field, i));
+        }
+      }
+    } else if (is_text) {
+      const std::string text = access.GetString(*message, field);
+      access.SetString(message, field, PrintableText(text, line_breaks));
+    } else {
+      MakePrintable(line_breaks, access.MutableMessage(message, field));
+    }
+  }
+}
+
+}  // namespace
+
+bool ParsePrintable(const std::string& bytes, LineBreaks line_breaks,
+                    google::protobuf::Message* message) {
+  if (!message->ParseFromString(bytes)) return false;
+  MakePrintable(line_breaks, message);
+  return true;
+}
+
+}  // namespace hawser::bench
