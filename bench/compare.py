@@ -150,13 +150,13 @@ def read(path):
               f"{left_out[-1]['left_out_because']}", file=sys.stderr)
     rounds = {}
     for measurement in results["measurements"]:
-        workload = measurement.get("workload", measurement)  # Older builds have no such field.
-        load = (f"{workload['rate']} entries/s" if workload.get("rate")
+        workload = measurement["workload"]
+        load = (f"{workload['rate']} entries/s" if workload["rate"]
                 else f"depth {workload['depth']}")
         if "overview" in workload:
             load = workload["overview"]["name"]
         sizes = str(workload["entry_bytes"])
-        most = workload.get("max_entry_bytes", workload["entry_bytes"])  # Older builds lack it.
+        most = workload["max_entry_bytes"]
         if most != workload["entry_bytes"]:
             sizes += f"-{most}"
         case = f"{workload['contestant']}, {sizes} B, {load}"

@@ -2,11 +2,13 @@
 
 #include <chrono>
 
-#include "bench/baselines/grpc_server.h"
+#include "absl/strings/str_cat.h"
 #include "bench/support/network.h"
 
 namespace hawser::bench {
 namespace {
+
+constexpr std::chrono::seconds kConnectTimeout{10};
 
 // A completion tag consists of the operation that completed and the follower to which its stream
 // belongs.
@@ -32,10 +34,13 @@ absl::Status AsyncLeader::Connect(const std::vector<std::string>& followers) {
   grpc::ChannelArguments arguments;
   for (const auto& [name, value] : arguments_) arguments.SetInt(name, value);
   for (const std::string& address : followers) {
-    absl::StatusOr<std::shared_ptr<grpc::Channel>> channel = ConnectChannel(address, arguments);
-    if (!channel.ok()) return channel.status();
+    const std::shared_ptr<grpc::Channel> channel =
+        grpc::CreateCustomChannel(address, grpc::InsecureChannelCredentials(), arguments);
+    if (!channel->WaitForConnected(std::chrono::system_clock::now() + kConnectTimeout)) {
+      return absl::UnavailableError(absl::StrCat("gRPC cannot connect to ", address));
+    }
     const int follower = static_cast<int>(streams_.size());
-    streams_.push_back(std::make_unique<Stream>(*channel));
+    streams_.push_back(std::make_unique<Stream>(channel));
     Stream& stream = *streams_.back();
     stream.call = stream.stub.PrepareCall(&stream.context, method_, &queue_);
     stream.call->StartCall(TagOf(follower, Step::kStarted));

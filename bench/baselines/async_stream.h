@@ -1,8 +1,8 @@
 #ifndef HAWSER_BENCH_BASELINES_ASYNC_STREAM_H_
 #define HAWSER_BENCH_BASELINES_ASYNC_STREAM_H_
 
-// Streams of gRPC's asynchronous generic API, for the contestants grpc_bytes and grpc_batch. Each
-// member has one completion queue. gRPC accepts one write at a time for each stream.
+// Streams of gRPC's asynchronous generic API, for the contestant grpc_batch. Each member has one
+// completion queue. gRPC accepts one write at a time for each stream.
 
 #include <grpcpp/generic/async_generic_service.h>
 #include <grpcpp/generic/generic_stub.h>

@@ -1,7 +1,7 @@
 #ifndef HAWSER_BENCH_BASELINES_RAFTPB_MESSAGES_H_
 #define HAWSER_BENCH_BASELINES_RAFTPB_MESSAGES_H_
 
-// The raftpb messages of the gRPC baselines. They are created once; afterwards only their indexes
+// The raftpb messages of the gRPC baseline. They are created once; afterwards only their indexes
 // change and, if entries have random sizes, the data. Fields that are not needed are not set.
 
 #include <cstdint>

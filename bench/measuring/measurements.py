@@ -139,8 +139,7 @@ def short_forms(setup: Setup, leader: Member) -> Figures:
             or not (setup.program.prefix / "bin/hawserctl").exists()):
         return {}
     short, appends = until("hawserctl", lambda: operator_view.appends_in_short_form(leader))
-    # Some adapters of version 0.1 send no MsgApp.
-    return {"short_percent": 100 * short / max(appends, 1)}
+    return {"short_percent": 100 * short / appends}
 
 
 def requests(setup: Setup, warm_up_share: float = WARM_UP_SHARE) -> Figures:

@@ -6,7 +6,7 @@
 //
 // ReplicaLeader and ReplicaFollower decide, for all contestants alike, what is sent, when a
 // follower responds, and what counts as committed. A contestant only carries messages and chooses
-// its own threads and buffers. bench/baselines/sync_stream.cc is a short example.
+// its own threads and buffers. bench/baselines/tcp_leader.cc is an example.
 
 #include <cstdint>
 #include <functional>

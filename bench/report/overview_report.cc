@@ -178,8 +178,7 @@ std::string FormatOverview(const Results& run) {
       FormatWarnings(run),
       "\nIn Hawser's source tree:\n"
       "All transports, including gRPC streams and C-Raft's: tools/benchmark --full\n"
-      "RDMA in a virtual machine: tools/benchmark_rdma; on your cards: "
-      "--check=OWN,OTHER\n");
+      "RDMA on an emulated card: tools/benchmark --card; on your cards: --check=OWN,OTHER\n");
 }
 
 }  // namespace hawser::bench

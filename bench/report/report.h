@@ -15,7 +15,7 @@ namespace hawser::bench {
 // measurement. `workload` is one of the workloads of the run.
 std::string FormatHeader(const Results& run, const Workload& workload);
 
-// Returns a line such as "[  3/45] round 1/3  64 B depth 16    grpc_sync        p50 21.4 us, 41200
+// Returns a line such as "[  3/45] round 1/3  64 B depth 16    grpc_batch       p50 21.4 us, 41200
 // entries/s". `total` is the number of measurements of the run.
 std::string FormatProgress(const Measurement& measurement, const Results& run, size_t total);
 

@@ -76,8 +76,8 @@ class ChoiceOfBuildTest(unittest.TestCase):
             self.check(line, "setup --for first-benchmark", "cmake")
 
     def test_flags_that_need_libraries_or_all_contestants_need_bazel(self):
-        for line in ("--rate=sweep", "--serve=127.0.0.2", "--contestants=", "--contestants=libraft",
-                     "--contestants=hawser,grpc_batch", "-contestants grpc_sync,tcp",
+        for line in ("--rate=sweep", "--serve=::2,::1", "--contestants=", "--contestants=libraft",
+                     "--contestants=hawser,grpc_batch", "-contestants grpc_batch,tcp",
                      "--contestants=hawser --admin_address=127.0.0.1:7101",
                      "--contestants=tcp --flagfile=flags", "--contestants=tcp,hawser_c"):
             self.check(line, "setup", "bazel")
@@ -111,7 +111,7 @@ class ChoiceOfBuildTest(unittest.TestCase):
 
     def test_conda_needs_neither_debian_nor_bazel(self) -> None:
         for line, last in (("--conda", "^python3 .*/out/conda/benchmark/bench$"),
-                           ("--serve=127.0.0.2 --conda", "^replicate --serve=127.0.0.2$"),
+                           ("--serve=::2,::1 --conda", "^replicate --serve=::2,::1$"),
                            ("--conda --check=::1,::2", "^replicate --check=::1,::2$"),
                            ("--conda --card", "^card_commit$")):
             *builds, run = self.calls(*line.split())

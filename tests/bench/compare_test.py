@@ -97,13 +97,14 @@ class ProgramTest(unittest.TestCase):
         self.addCleanup(directory.cleanup)
         self.directory = directory.name
 
-    def result(self, name, metrics, depth=1, older=False, **others):
-        """Writes a result file and returns its path. Older builds have another format."""
+    def result(self, name, metrics, depth=1, **others):
+        """Writes a result file and returns its path."""
         path = f"{self.directory}/{name}.json"
         with open(path, "w", encoding="utf-8") as file:
-            workload = {"contestant": "hawser", "entry_bytes": 64, "depth": depth}
-            fields = workload if older else {"workload": workload | {"rate": 0}}
-            json.dump({"measurements": [fields | {"metrics": metrics}], **others}, file)
+            workload = {"contestant": "hawser", "entry_bytes": 64, "max_entry_bytes": 64,
+                        "depth": depth, "rate": 0}
+            json.dump({"measurements": [{"workload": workload, "metrics": metrics}], **others},
+                      file)
         return path
 
     def build(self, name, metrics):
@@ -127,7 +128,7 @@ class ProgramTest(unittest.TestCase):
                               env=os.environ | {"HOME": self.directory})
 
     def test_stored_results_are_printed_without_a_verdict(self):
-        done = self.compare(self.result("a", {CPU: 10, "drops": 0, "old": 1}, older=True),
+        done = self.compare(self.result("a", {CPU: 10, "drops": 0, "old": 1}),
                             self.result("b", {CPU: 15, "drops": 0, "new": 1}))
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertRegex(done.stdout, rf"{CPU} +10 +15 +\+50\.0 %\n")
@@ -148,7 +149,7 @@ class ProgramTest(unittest.TestCase):
     def test_result_of_another_benchmark_is_refused(self) -> None:
         path = os.path.join(self.directory, "other.json")
         with open(path, "w", encoding="utf-8") as file:
-            json.dump({"benchmark": "rdma_compare", "left_out": ["round 1: a cut"]}, file)
+            json.dump({"benchmark": "codec", "left_out": ["round 1: a cut"]}, file)
         done = self.compare(path, path)
         self.assertEqual(done.returncode, 2, done.stderr)
         self.assertIn("other.json is not a result of hawser-bench", done.stderr)

@@ -53,11 +53,11 @@ TEST(ReplicateOptionsTest, CasesAreSortedByEntrySizeDepthAndContestant) {
   ReplicateFlags flags;
   flags.entry_bytes = {"64", "4096"};
   flags.depth = {"1", "16"};
-  flags.contestants = {"grpc_sync", "grpc_callback"};
+  flags.contestants = {"grpc_batch", "libraft"};
   const absl::StatusOr<ReplicateOptions> options = ParseReplicateOptions(flags, kMachine);
   ASSERT_TRUE(options.ok()) << options.status();
   ASSERT_EQ(options->workloads.size(), 8u);
-  EXPECT_EQ(options->workloads[1].contestant(), "grpc_callback");
+  EXPECT_EQ(options->workloads[1].contestant(), "libraft");
   EXPECT_EQ(options->workloads[1].depth(), 1);
   EXPECT_EQ(options->workloads[2].depth(), 16);
   EXPECT_EQ(options->workloads[4].entry_bytes(), 4096u);
@@ -95,7 +95,7 @@ TEST(ReplicateOptionsTest, UnknownNameErrorListsTheKnownNames) {
   EXPECT_THAT(ErrorFor([](auto* f) { f->contestants = {"carrier_pigeon"}; }),
               HasSubstr("hawser, hawser_poll, hawser_rdma, "));
   EXPECT_THAT(ErrorFor([](auto* f) {
-                f->contestants = {"grpc_sync", "grpc_sync"};
+                f->contestants = {"grpc_batch", "grpc_batch"};
               }),
               HasSubstr("twice"));
   EXPECT_THAT(ErrorFor([](auto* f) { f->placement = "moon"; }), HasSubstr("one, split, spin"));
@@ -201,10 +201,10 @@ TEST(ReplicateOptionsTest, TlsIsRefusedForContestantsWithoutTls) {
 TEST(ReplicateOptionsTest, CompressionIsMeasuredOnlyWithRecords) {
   EXPECT_THAT(ErrorFor([](auto* f) { f->contestants = {"hawser_zstd"}; }), HasSubstr("--records"));
   EXPECT_EQ(ErrorFor([](auto* f) {
-              f->contestants = {"tcp", "grpc_sync"};
+              f->contestants = {"tcp", "grpc_batch"};
               f->records = "/etc/services";
             }),
-            "--records: contestant grpc_sync always sends the same bytes");
+            "--records: contestant grpc_batch always sends the same bytes");
   ReplicateFlags flags;
   flags.contestants = {"hawser", "hawser_zstd"};
   flags.records = "/etc/services";

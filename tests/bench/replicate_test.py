@@ -192,7 +192,7 @@ class ReplicateTest(unittest.TestCase):
         done, results, path = self.run_to_json("--entries=100", "--rounds=2", "--depth=1,16")
         contestants = {case["workload"]["contestant"] for case in results["summary"]}
         self.assertLessEqual({"tcp", "tcp_poll", "etcd", "libraft", "hawser", "hawser_poll",
-                              "hawser_c", "tcp_short", "grpc_batch", "grpc_sync"}, contestants)
+                              "hawser_c", "tcp_short", "grpc_batch"}, contestants)
         self.assertEqual(len(results["summary"]), 2 * len(contestants))
         self.assertEqual(len(results["measurements"]), 4 * len(contestants))
         self.assertEqual([m["round"] for m in results["measurements"]],
@@ -208,7 +208,7 @@ class ReplicateTest(unittest.TestCase):
 
         table = subprocess.run([sys.executable, REPORT, path], check=True, text=True,
                                stdout=subprocess.PIPE).stdout
-        rows = [line for line in table.splitlines() if line.startswith("| grpc_sync |")]
+        rows = [line for line in table.splitlines() if line.startswith("| grpc_batch |")]
         self.assertEqual(len(rows), 4, "two tables for each of two depths")
         self.check_report(path, cases=2 * len(contestants))
 
@@ -286,8 +286,7 @@ class ReplicateTest(unittest.TestCase):
 
     def test_appends_that_arrive_together_share_a_sync(self):
         for contestant in ("hawser", "hawser_poll", "tcp", "tcp_poll", "etcd", "libraft",
-                           "grpc_batch", "grpc_sync", "grpc_sync_hint", "grpc_callback",
-                           "grpc_bytes", "hawser_c", "hawser_shared"):
+                           "grpc_batch", "hawser_c", "hawser_shared"):
             with self.subTest(contestant):
                 self.assertLess(self.syncs_per_entry(contestant, depth=32, entries=320), 0.5)
                 # No response is sent without a sync.
@@ -301,16 +300,9 @@ class ReplicateTest(unittest.TestCase):
                              f"--depth={depth}", f"--entries={entries}", "--rounds=1", "--groups=3")
         return os.path.getsize(log) / entries
 
-    def test_grpc_batch_needs_less_cpu_time_than_single_writes(self):
-        _, results, _ = self.run_to_json("--contestants=grpc_batch,grpc_sync", "--depth=256",
-                                         "--entries=5000", "--rounds=1")
-        cpu = {case["workload"]["contestant"]: case["median"]["cpu_seconds_per_million_entries"]
-               for case in results["summary"]}
-        self.assertLess(cpu["grpc_batch"], cpu["grpc_sync"] / 3)
-
     def test_sweep_ends_when_a_contestant_cannot_follow(self):
         _, results, _ = self.run_to_json("--rate=sweep", "--entries=200", "--rounds=1",
-                                         "--contestants=grpc_sync")
+                                         "--contestants=grpc_batch")
         rates = [case["workload"]["rate"] for case in results["summary"]]
         self.assertEqual(rates, sorted(rates))
         self.assertLess(results["summary"][-1]["median"]["entries_per_second"], 0.95 * rates[-1])
@@ -422,7 +414,7 @@ class ReplicateTest(unittest.TestCase):
     def start_long_run(self):
         """Starts a run of 300 s. Returns it and its three members when they are running."""
         run = subprocess.Popen([REPLICATE, "--allow_debug_build", "--seconds=300", "--depth=1",
-                                "--contestants=grpc_sync"], text=True,
+                                "--contestants=grpc_batch"], text=True,
                                stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
         self.addCleanup(run.wait)
         self.addCleanup(run.kill)
@@ -476,7 +468,7 @@ class ReplicateTest(unittest.TestCase):
 
     def test_debug_build_is_refused(self):
         done = subprocess.run([REPLICATE, "--entries=10", "--rounds=1", "--depth=1",
-                               "--contestants=grpc_sync"], check=False, text=True,
+                               "--contestants=grpc_batch"], check=False, text=True,
                               stdout=subprocess.PIPE, stderr=subprocess.PIPE, timeout=250)
         if done.returncode == 0:
             self.assertIn("build      opt", done.stdout)

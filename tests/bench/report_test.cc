@@ -32,8 +32,9 @@ Measurement Measured(const std::string& contestant, int round, double p50_us) {
 }
 
 std::vector<Measurement> ThreeRounds() {
-  return {Measured("tcp", 1, 20),       Measured("grpc_sync", 1, 30), Measured("tcp", 2, 90),
-          Measured("grpc_sync", 2, 35), Measured("tcp", 3, 10),       Measured("grpc_sync", 3, 50)};
+  return {Measured("tcp", 1, 20), Measured("grpc_batch", 1, 30),
+          Measured("tcp", 2, 90), Measured("grpc_batch", 2, 35),
+          Measured("tcp", 3, 10), Measured("grpc_batch", 3, 50)};
 }
 
 Results RunOf(const std::vector<Measurement>& measurements) {
@@ -68,7 +69,7 @@ TEST(SummaryTest, SummaryHasMedianMinimumAndMaximumOfRounds) {
 
 TEST(SummaryTest, RatioIsMissingWithoutTheReference) {
   const std::vector<Summary> summaries =
-      Summarize({Measured("grpc_sync", 1, 10), Measured("grpc_sync", 2, 20)});
+      Summarize({Measured("grpc_batch", 1, 10), Measured("grpc_batch", 2, 20)});
   ASSERT_EQ(summaries.size(), 1u);
   // The median of two rounds is their mean.
   EXPECT_DOUBLE_EQ(summaries[0].median().p50_us(), 15);
@@ -79,7 +80,7 @@ TEST(ReportTest, TableHasARowForEachContestant) {
   const std::string table = FormatTables(RunOf(ThreeRounds()));
   EXPECT_THAT(table, HasSubstr("64 B depth 1\n"));
   EXPECT_THAT(table, HasSubstr("| tcp        |   20.0 | 10.0-90.0 |"));
-  EXPECT_THAT(table, HasSubstr("| grpc_sync  |   35.0 | 30.0-50.0 |"));
+  EXPECT_THAT(table, HasSubstr("| grpc_batch |   35.0 | 30.0-50.0 |"));
   EXPECT_THAT(table, HasSubstr("| not resolved |\n"));
   EXPECT_THAT(table, Not(HasSubstr("Other programs used")));
 }
@@ -89,7 +90,7 @@ TEST(ReportTest, RatioHasAFactorOnlyIfItsRangeExcludesOne) {
   for (int round = 1; round <= 9; ++round) {
     measurements.push_back(Measured("tcp", round, 10));
     measurements.push_back(Measured("etcd", round, 7 + round));
-    measurements.push_back(Measured("grpc_sync", round, 20 + round));
+    measurements.push_back(Measured("grpc_batch", round, 20 + round));
   }
   const std::string table = FormatTables(RunOf(measurements));
   EXPECT_THAT(table, HasSubstr(" not resolved (0.90 to 1.50) |\n"));
@@ -110,16 +111,16 @@ TEST(ReportTest, TableWarnsIfOtherProgramsUsedTheCpu) {
 }
 
 TEST(ReportTest, PlacementSpinReportListsContestantsThatBlock) {
-  Results run = RunOf({Measured("grpc_sync", 1, 10)});
+  Results run = RunOf({Measured("grpc_batch", 1, 10)});
   run.set_placement("spin");
   EXPECT_THAT(FormatTables(run),
-              HasSubstr("These contestants cannot poll and block instead: grpc_sync."));
+              HasSubstr("These contestants cannot poll and block instead: grpc_batch."));
 }
 
 TEST(ReportTest, ProgressLineHasRoundAndResult) {
   const Results run = RunOf(ThreeRounds());
-  EXPECT_EQ(FormatProgress(Measured("grpc_sync", 2, 35), run, 12),
-            "[  6/12] round 2/3  64 B depth 1     grpc_sync        p50 35.0 us, 1800 entries/s\n");
+  EXPECT_EQ(FormatProgress(Measured("grpc_batch", 2, 35), run, 12),
+            "[  6/12] round 2/3  64 B depth 1     grpc_batch       p50 35.0 us, 1800 entries/s\n");
 }
 
 TEST(ReportTest, ContestantWithoutWaitsGetsASentenceInsteadOfCauses) {

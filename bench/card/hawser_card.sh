@@ -1,1 +1,0 @@
-../../tools/card/hawser_card.sh
