@@ -100,7 +100,7 @@ class CrateTest(unittest.TestCase):
         old = os.path.join(self.scratch, "old")
         os.mkdir(old)
         with open(f"{old}/hawser-c.pc", "w", encoding="utf-8") as file:
-            file.write(f"libdir={self.lib}\nName: hawser-c\nDescription: old\nVersion: 0.1.0\n")
+            file.write(f"libdir={self.lib}\nName: hawser-c\nDescription: old\nVersion: 0.3.5\n")
         with self.assertRaisesRegex(AssertionError, "(?s)pkg-config finds no Hawser .* or later.*"
                                                     "apt install libnghttp2-dev libzstd-dev"):
             self.build(PKG_CONFIG_LIBDIR=old, LD_LIBRARY_PATH=self.lib)

@@ -24,6 +24,7 @@ class DebianPackagesTest(unittest.TestCase):
         with open(f"{installed.BUILT}/version.txt", encoding="utf-8") as file:
             cls.version, cls.soversion, cls.c_soversion = file.read().split()
         cls.library = f"libhawser{cls.soversion}"
+        cls.c_library = f"libhawser-c{cls.c_soversion}"
         cls.packages = cls.make(installed.BUILT, "20270101")
 
     @classmethod
@@ -85,7 +86,7 @@ class DebianPackagesTest(unittest.TestCase):
     def test_later_packages_replace_earlier_ones_and_keep_their_library(self) -> None:
         root = os.path.join(self.scratch, "root")
         earlier = self.install(root, self.make_earlier())
-        self.assertEqual({"hawser-tools", "libhawser-c0.1", "libhawser-dev", "libhawser1"},
+        self.assertEqual({"hawser-tools", self.c_library, "libhawser-dev", "libhawser1"},
                          set(earlier))
         later = self.install(root, self.packages)
         self.assertEqual({*earlier, self.library}, set(later))
@@ -97,7 +98,7 @@ class DebianPackagesTest(unittest.TestCase):
     def test_packages_depend_on_what_their_libraries_need(self) -> None:
         for needed in ("libabsl", "libgrpc", "libnghttp2", "libprotobuf", "libssl"):
             self.assertIn(needed, field_of(self.packages[self.library], "Depends"))
-        c_library = self.packages["libhawser-c0.1"]
+        c_library = self.packages[self.c_library]
         self.assertIn(f"{self.library} (= ", field_of(c_library, "Depends"))
         self.assertNotRegex(field_of(c_library, "Depends"), "libraft|libuv")
         self.assertIn("libraft", field_of(c_library, "Suggests"))

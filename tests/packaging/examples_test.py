@@ -10,7 +10,6 @@ import unittest
 import installed
 
 EXAMPLES = os.path.abspath("examples")
-VERSION_0_1 = os.path.abspath("tests/packaging/version_0_1/program.cc")
 CXX = ["g++", "-std=c++17"]
 
 PROJECT_WITHOUT_CPP = """cmake_minimum_required(VERSION 3.16)
@@ -196,8 +195,8 @@ class ExamplesTest(unittest.TestCase):
 
     def test_cmake_versions(self):
         wanted = {"0.1": "1", "0.1.0": "1", "0": "1", "0.2": "1", "0.0": "1", "0.99": "0",
-                  "1": "0", "0.1...0.3": "1", "0.1...<0.2": "0", "0...0.1": "0", "0.1...<1": "1",
-                  "0.1...0.3.0": "0", "0.1 COMPONENTS raft": "1", "0.1 COMPONENTS rdma": "0"}
+                  "1": "0", "0.1...0.4": "1", "0.1...<0.2": "0", "0...0.1": "0", "0.1...<1": "1",
+                  "0.1...0.3.9": "0", "0.1 COMPONENTS raft": "1", "0.1 COMPONENTS rdma": "0"}
         output = self.configure("versions", *(
             f"unset(hawser_DIR CACHE)\nfind_package(hawser {version} QUIET)\n"
             f'message(STATUS "wanted {version}: ${{hawser_FOUND}}")' for version in wanted))
@@ -261,11 +260,6 @@ class ExamplesTest(unittest.TestCase):
                 program = self.link("gcc", [one_server], "hawser-raft" + suffix)
                 self.check_one_server(program)
                 self.assertEqual(shared, self.needs_hawser(program))
-
-    def test_program_for_version_0_1(self):
-        """Checks that a program builds which uses everything that version 0.1 had."""
-        program = self.link("g++", [self.compile(CXX, VERSION_0_1, "hawser")], "hawser")
-        self.assertEqual("1 1 1\n", self.output_of(program))
 
     def test_c_interface_compiles_without_warnings(self):
         member = self.compile(["gcc", "-std=gnu11", "-Wall", "-Werror"],

@@ -32,9 +32,6 @@ class VersionsTest(unittest.TestCase):
         for section in earlier[1:] if newest.startswith("Unreleased") else earlier:
             self.assertRegex(section, commit)
 
-    def test_crates_stay_compatible_with_what_users_have_asked_for(self) -> None:
-        self.assertRegex(read("adapters/rust/Cargo.toml"), r'\nversion = "0\.3\.\d+"')
-
     def test_version_number_of_the_c_header(self) -> None:
         major, minor, patch = map(int, defined("HAWSER_VERSION").split("."))
         self.assertIn(f"#define HAWSER_VERSION_NUMBER {major * 10000 + minor * 100 + patch}\n",

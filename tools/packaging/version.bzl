@@ -1,14 +1,12 @@
 """The installed version."""
 
-# Programs that were written for an earlier version can be built with this version. CMakeLists.txt
-# reads this line, too. The version must stay 0.3.x, so that Cargo accepts it for projects that ask
-# for "0.3". A release also sets it in MODULE.bazel, adapters/c/hawser.h, adapters/rust/Cargo.toml,
-# both Cargo.lock files and the README.
-HAWSER_VERSION = "0.3.5"
+# CMakeLists.txt reads this line, too. A release also sets the version in MODULE.bazel,
+# adapters/c/hawser.h, adapters/rust/Cargo.toml, both Cargo.lock files and the README.
+HAWSER_VERSION = "0.4.0"
 
 # The numbers of the binary interfaces, which the SONAMEs contain. Must be changed when programs
 # have to be rebuilt. A new field in a struct of a public C++ header is enough.
-HAWSER_SOVERSION = "16"
+HAWSER_SOVERSION = "17"
 
 # Of the libraries with a C interface.
-HAWSER_C_SOVERSION = "0.1"
+HAWSER_C_SOVERSION = "0.4"
