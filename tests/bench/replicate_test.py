@@ -356,7 +356,8 @@ class ReplicateTest(unittest.TestCase):
 
         done = replicate("--hosts=127.0.0.1,127.0.0.3", "--rounds=1", "--entries=1")
         self.assertEqual(done.returncode, 1)
-        self.assertIn("run the benchmark with --serve=127.0.0.3,127.0.0.1 on that machine", done.stderr)
+        self.assertIn("run the benchmark with --serve=127.0.0.3,127.0.0.1 on that machine",
+                      done.stderr)
 
     def test_tls(self):
         directory = tempfile.mkdtemp(dir=os.environ.get("TEST_TMPDIR"))

@@ -34,8 +34,8 @@ class VersionsTest(unittest.TestCase):
 
     def test_version_number_of_the_c_header(self) -> None:
         major, minor, patch = map(int, defined("HAWSER_VERSION").split("."))
-        self.assertIn(f"#define HAWSER_VERSION_NUMBER {major * 10000 + minor * 100 + patch}\n",
-                      read("adapters/c/hawser.h"))
+        self.assertEqual([str(major * 10000 + minor * 100 + patch)], re.findall(
+            r"#define HAWSER_VERSION_NUMBER (\d+)\n", read("adapters/c/hawser.h")))
 
     def test_manual_states_the_minimum_versions(self) -> None:
         rows = re.findall(r"(?m)^(\w+) +(\S+)", read("tools/packaging/minimum_versions.txt"))

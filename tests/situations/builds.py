@@ -10,7 +10,6 @@ from pathlib import Path
 import toolchains
 
 ROOT = Path(__file__).resolve().parents[2]
-OPENRAFT_ALPHA = "0.10.0-alpha.37"
 NEWEST_ETCD, NEWEST_ETCD_VERSION = "go.etcd.io/etcd/server/v3", "v3.7.5"
 ETCD_MAIN = f"""package main
 
@@ -49,8 +48,6 @@ class Build:
         self.sources = sources
         self.directory = directory
         self.prefix = prefix or directory / "prefix"
-        # "alpha" changes the lock file in `sources`, so it is only for copies of earlier releases.
-        self.crate_features = ""
         self._environment = toolchains.environment_for(str(self.prefix))
 
     def member(self, raft: str, transport: str = "hawser") -> Path:
@@ -88,21 +85,16 @@ class Build:
 
     def _build_hashicorp(self, member: Path) -> None:
         environment = toolchains.go_environment(str(self.prefix))
-        has_over = (self.sources / "adapters/go/hashicorp/over.go").exists()
-        tags = [] if has_over else ["-tags=without_over"]
-        run(toolchains.later_go(environment), "build", *tags, "-ldflags=-w", "-o", member, ".",
+        run(toolchains.later_go(environment), "build", "-ldflags=-w", "-o", member, ".",
             cwd=self.sources / "tests/situations/hashicorp", env=environment)
 
     def _build_etcd(self, member: Path, over_hawser: bool, module: Path,
                     environment: dict[str, str]) -> None:
         files = sorted(self.sources.glob("tests/situations/etcd/*.go"))
-        script = "adapters/etcd/overlay.py"
-        # The script of an earlier release does not know all imports of the member.
-        current = json.loads(run(ROOT / script, *files, cwd=module, env=environment))["Replace"]
-        replaced = {str(file): current[str(file)] for file in files}
-        if over_hawser:
-            adapter = json.loads(run(self.sources / script, cwd=module, env=environment))
-            replaced = {**adapter["Replace"], **replaced}
+        script = self.sources / "adapters/etcd/overlay.py"
+        replaced = json.loads(run(script, *files, cwd=module, env=environment))["Replace"]
+        if not over_hawser:
+            replaced = {str(file): replaced[str(file)] for file in files}
         overlay = self.directory / "overlay.json"
         overlay.write_text(json.dumps({"Replace": replaced}))
         run("go", "build", *toolchains.ETCD_BUILD_FLAGS, "-overlay", overlay, "-o", member, *files,
@@ -111,14 +103,8 @@ class Build:
     def _build_crate(self, member: Path, name: str) -> None:
         environment = toolchains.cargo_environment(str(self.prefix))
         workspace = self.sources / "tests/situations"
-        features = self.crate_features
-        if "alpha" in features.split(","):
-            features += ",hawser-openraft/alpha"
-            for crate in ("openraft", "openraft-rt-tokio", "openraft-rt"):
-                run("cargo", "update", crate, f"--precise={OPENRAFT_ALPHA}", cwd=workspace,
-                    env=environment)
         with toolchains.cargo_target(str(workspace), environment):
-            run("cargo", "build", "--workspace", f"--features={features}", "--bin", name,
+            run("cargo", "build", "--workspace", "--bin", name,
                 cwd=workspace, env=environment)
             member.unlink(missing_ok=True)
             shutil.copy(Path(toolchains.CARGO_TARGET, "debug", name), member)

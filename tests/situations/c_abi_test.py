@@ -1,4 +1,4 @@
-"""Checks with abidiff that C programs of an earlier release run with the current libraries.
+"""Checks with abidiff that the C libraries get a new SONAME when their binary interface changes.
 
 The libraries have no debug information for types, and records pass through `void*`. So abidiff
 compares their symbols, and takes the types from a probe that is compiled with each set of headers.
@@ -15,7 +15,6 @@ sys.path[:0] = [os.path.abspath("tests/packaging"), os.path.abspath("tests/situa
 import installed  # noqa: E402
 import releases  # noqa: E402
 
-COMMIT = "d159e3a"
 HEADERS = ("hawser/adapters/c/hawser.h", "hawser/adapters/libraft/hawser_raft_io.h")
 LIBRARIES = ("libhawser_c.so", "libhawser_raft.so")
 
@@ -42,40 +41,48 @@ def abidiff(earlier: Path, later: Path) -> None:
                    str(earlier), str(later)])
 
 
+def soname(library: Path) -> str:
+    return re.search(r"SONAME +(\S+)", installed.run(["objdump", "-p", str(library)]))[1]
+
+
 class CAbiTest(unittest.TestCase):
 
     def setUp(self) -> None:
-        release = releases.find(COMMIT)
-        if not release:
-            self.skipTest(releases.describe_lack(COMMIT))
-        self.earlier = release.prefix
-        self.assertTrue(self.earlier.exists(), "run tests/situations/releases.py libraft")
         self.scratch = Path(installed.make_scratch())
         self.addCleanup(shutil.rmtree, self.scratch)
         self.current = self.scratch / "prefix"
         installed.install(str(self.current))
 
-    def compare_headers(self) -> None:
-        source = probe_source(self.earlier / "include")
+    def compare_headers(self, earlier: Path) -> None:
+        source = probe_source(earlier / "include")
         probes = (self.scratch / "earlier.so", self.scratch / "current.so")
-        for prefix, probe in zip((self.earlier, self.current), probes):
+        for prefix, probe in zip((earlier, self.current), probes):
             installed.run(["gcc", "-g", "-shared", "-fPIC", f"-I{prefix}/include", "-o", str(probe),
                            "-xc", "-"], input=source)
         abidiff(*probes)
 
-    def test_libraries_keep_their_sonames_and_symbols(self) -> None:
-        for name in LIBRARIES:
-            with self.subTest(name):
-                abidiff(self.earlier / "lib" / name, self.current / "lib" / name)
-
-    def test_functions_records_and_constants_are_unchanged(self) -> None:
-        self.compare_headers()
+    def test_interface_of_the_last_release_changes_only_with_the_sonames(self) -> None:
+        release = releases.find(releases.LAST_RELEASE)
+        if not release:
+            self.skipTest(releases.describe_lack(releases.LAST_RELEASE))
+        self.assertTrue(release.prefix.exists(), "run tests/situations/releases.py libraft")
+        pairs = [(release.prefix / "lib" / name, self.current / "lib" / name) for name in LIBRARIES]
+        kept = [later.name for earlier, later in pairs if soname(earlier) == soname(later)]
+        try:
+            for earlier, later in pairs:
+                abidiff(earlier, later)
+            self.compare_headers(release.prefix)
+        except AssertionError as change:
+            self.assertEqual([], kept, f"raise HAWSER_C_SOVERSION, because of: {change}")
 
     def test_missing_symbol_is_reported(self) -> None:
         with self.assertRaisesRegex(AssertionError, r"\[D\].* hawser_remove_peer"):
-            abidiff(self.earlier / "lib/libhawser_c.so", self.current / "lib/libhawser_raft.so")
+            abidiff(*(self.current / "lib" / name for name in LIBRARIES))
 
     def test_changed_parameter_field_and_constant_are_reported(self) -> None:
+        unchanged = self.scratch / "unchanged"
+        shutil.copytree(self.current / "include", unchanged / "include")
+        self.compare_headers(unchanged)
         header = self.current / "include" / HEADERS[0]
         text = header.read_text(encoding="utf-8")
         for before, after, name in (
@@ -84,8 +91,8 @@ class CAbiTest(unittest.TestCase):
                 ("HAWSER_DIAL = 20", "HAWSER_DIAL = 99", "constant_HAWSER_DIAL")):
             header.write_text(text.replace(before, after), encoding="utf-8")
             with self.subTest(after), self.assertRaisesRegex(AssertionError, rf"\[C\].*{name}"):
-                self.compare_headers()
+                self.compare_headers(unchanged)
 
 
 if __name__ == "__main__":
-    installed.main("abidiff", "gcc", "git")
+    installed.main("abidiff", "gcc", "git", "objdump")

@@ -29,8 +29,8 @@ class OptimizedBuild(Build):
 
     def _build_crate(self, member: Path, name: str) -> None:
         target = self.directory / "cargo"
-        run("cargo", "build", "--release", f"--features={self.crate_features}", "--bin", name,
-            "--target-dir", target, cwd=ROOT / "tests/situations/openraft", env=self._environment)
+        run("cargo", "build", "--release", "--bin", name, "--target-dir", target,
+            cwd=ROOT / "tests/situations/openraft", env=self._environment)
         shutil.copy(target / "release" / name, member)
 
 

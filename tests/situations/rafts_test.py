@@ -48,26 +48,19 @@ class Installation(unittest.TestCase):
                           "--members=3", "--jobs=3", *arguments)
 
 
-class OlderReleases(Installation):
+class LastRelease(Installation):
     """The test that runs only before a release."""
 
-    def run_beside(self, commit: str) -> None:
-        release = releases.find(commit)
+    def test_members_upgrade_from_the_last_release_and_downgrade_to_it(self) -> None:
+        release = releases.find(releases.LAST_RELEASE)
         if not release:
-            self.skipTest(releases.describe_lack(commit))
-        if not releases.can_run(commit, self.raft):
-            self.skipTest(f"release {commit} does not support this {self.raft}")
+            self.skipTest(releases.describe_lack(releases.LAST_RELEASE))
         member = release.member(self.raft)
         self.assertTrue(member.exists(), f"run tests/situations/releases.py {self.raft}")
         self.situations("other_version", "--other", release.prefix, member)
 
-    def test_members_of_earlier_releases_work_beside_current_ones(self) -> None:
-        for commit in releases.COMMITS:
-            with self.subTest(commit):
-                self.run_beside(commit)
 
-
-class AdapterReleases(OlderReleases):
+class AdapterReleases(LastRelease):
     """The tests before a release for a Raft whose snapshots can be large."""
 
     def test_compaction_or_election_during_a_snapshot_causes_no_series_of_them(self) -> None:
@@ -222,7 +215,7 @@ class OpenraftReleases(AdapterReleases):
     raft, programs = Openraft.raft, Openraft.programs
 
 
-class RaftRsReleases(OlderReleases):
+class RaftRsReleases(LastRelease):
     raft, programs = RaftRs.raft, RaftRs.programs
     variables = RaftRs.variables
 

@@ -16,6 +16,7 @@ from functools import partial
 from pathlib import Path
 from typing import Iterator
 
+import releases
 import toolchains
 import waiting
 from driver import network, side_by_side
@@ -39,7 +40,7 @@ def command_for(raft: Raft, seed: int, arguments: argparse.Namespace) -> str:
     words = ["tools/soak", raft.name, "--seed", seed]
     if arguments.transport == "own":
         words += ["--transport", "own"]
-    if arguments.earlier != builds.LAST_RELEASE:
+    if arguments.earlier != releases.LAST_RELEASE:
         words += ["--earlier", arguments.earlier]
     if arguments.built:
         words += ["--built", *arguments.built]
@@ -64,7 +65,7 @@ def soak_groups(raft: Raft, programs: Programs, seed: int, arguments: argparse.N
 
 def possible_plan(raft: Raft, seed: int, programs: Programs) -> Plan:
     """Returns the plan of a seed, without the parts for which a program is missing."""
-    plan = plan_of(raft, seed, programs.earlier_is_old)
+    plan = plan_of(raft, seed)
     if programs.current.transport == "own":
         return plan  # The faults stay the same.
     return replace(plan, card=plan.card and programs.card is not None,
@@ -170,9 +171,9 @@ def parse_arguments() -> argparse.Namespace:
                              f"a busy machine (default: {OUTAGE_S})")
     parser.add_argument("--jobs", type=int, default=1, metavar="N",
                         help="how many Rafts run at a time (default: 1)")
-    parser.add_argument("--earlier", default=builds.LAST_RELEASE, metavar="COMMIT",
+    parser.add_argument("--earlier", default=releases.LAST_RELEASE, metavar="COMMIT",
                         help="the release that one member of some clusters runs, or none "
-                             f"(default: {builds.LAST_RELEASE})")
+                             f"(default: {releases.LAST_RELEASE})")
     parser.add_argument("--built", nargs=2, type=path, metavar=("PREFIX", "MEMBER"),
                         help="builds nothing, and runs this installation and member of one Raft")
     parser.add_argument("--own", type=path, metavar="MEMBER",

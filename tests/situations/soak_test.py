@@ -8,6 +8,7 @@ import unittest
 from pathlib import Path
 from unittest import mock
 
+from driver.member import Program
 from soak import groups, raft_faults
 from soak.clients import WRITERS
 from soak.commands import Commands, Read, recorded_as
@@ -16,6 +17,7 @@ from soak.plan import COMMAND_BYTES_MAX, ROTATION, plan_of
 from soak.progress import OUTAGE_S
 from soak.rafts import RAFTS
 from soak.snapshot_waits import BEGIN, END, USELESS_OFFERS, SnapshotWaits
+from soak.storm import Storm
 from waiting import Broken, NotYet
 
 
@@ -113,8 +115,8 @@ class FieldsTest(unittest.TestCase):
 class PlanTest(unittest.TestCase):
 
     def test_each_rotation_has_rdma_tls_small_limits_and_a_path(self) -> None:
-        for raft, is_old, first in itertools.product(RAFTS.values(), (False, True), range(60)):
-            plans = [plan_of(raft, first + turn, is_old) for turn in range(ROTATION)]
+        for raft, first in itertools.product(RAFTS.values(), range(60)):
+            plans = [plan_of(raft, first + turn) for turn in range(ROTATION)]
             for name in ("card", "tls", "path", "path_is_long"):
                 self.assertTrue(any(getattr(plan, name) for plan in plans), name)
             self.assertTrue(any("memory_bytes_max" in plan.options for plan in plans))
@@ -139,10 +141,12 @@ class PlanTest(unittest.TestCase):
             self.assertEqual(name == "libraft", max(pauses_ms) > 2 * plan.path.round_trip_ms)
             self.assertGreater(pauses_ms.count(0), 600)
 
-    def test_only_old_releases_are_spared_large_commands(self) -> None:
-        plans = [plan_of(RAFTS["etcd"], 15, is_old) for is_old in (False, True)]
-        self.assertEqual([(True, COMMAND_BYTES_MAX), (True, 16384)],
-                         [(plan.earlier_member, plan.command_bytes_max()) for plan in plans])
+    def test_clusters_with_an_earlier_member_get_all_faults(self) -> None:
+        plans = [plan_of(RAFTS[name], seed) for name in ("etcd", "nuraft") for seed in range(300)]
+        mixed = [plan for plan in plans if plan.earlier_member]
+        for name in ("lease", "names", "proxies", "moves", "disks_fail", "card", "lower_limit"):
+            self.assertTrue(any(getattr(plan, name) for plan in mixed), name)
+        self.assertIn(COMMAND_BYTES_MAX, {plan.command_bytes_max() for plan in mixed})
 
     def test_seed_determines_the_options(self):
         plans = [str(plan_of(RAFTS["etcd"], seed)) for seed in (5, 5, 6, 7, 8)]
@@ -151,7 +155,7 @@ class PlanTest(unittest.TestCase):
 
     def test_sizes_include_the_neighbors_of_each_power_of_two(self):
         plan = plan_of(RAFTS["etcd"], 0)
-        plan.earlier_member, plan.options = False, {}
+        plan.options = {}
         rng = random.Random(0)
         sizes = {plan.choose_size(rng) for _ in range(100000)}
         wanted = {(1 << power) + distance for power in range(4, 23) for distance in range(-16, 17)}
@@ -162,6 +166,21 @@ class PlanTest(unittest.TestCase):
         plan, rng = plan_of(RAFTS["libraft"], 0), random.Random(0)
         sizes = {plan.choose_size(rng) for _ in range(1000)}
         self.assertEqual(({size % 8 for size in sizes}, min(sizes)), ({0}, 8))
+
+
+class MovesTest(unittest.TestCase):
+
+    def test_member_of_an_earlier_release_returns_to_that_release(self) -> None:
+        current = Program(Path("current"), Path("current/member"), "hawser")
+        earlier = Program(Path("earlier"), Path("earlier/member"), "hawser")
+        member = mock.Mock(program=earlier)
+        storm = Storm(mock.Mock(program=current), mock.Mock(moves=0), plan_of(RAFTS["etcd"], 0),
+                      "storm", mock.Mock(), own=Path("stock"))
+        storm.restart(member)
+        self.assertEqual(member.program, Program(current.prefix, Path("stock"), "own"))
+        storm.ending.set()
+        storm.restart(member)
+        self.assertEqual(member.program, earlier)
 
 
 class SnapshotWaitsTest(unittest.TestCase):

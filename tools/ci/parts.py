@@ -39,8 +39,8 @@ The tags of a test choose where it runs:
   optimized build
 - platforms: the tests of the core for arm64 in QEMU; `ctest` and the benchmark with conda-forge's
   current compiler and libraries, if `micromamba`, `mamba` or `conda` is installed
-- versions: clusters with members of earlier releases, further versions of each Raft, etcd's own
-  tests, the ABI of both C libraries, and `cargo update` in projects of an earlier release
+- versions: clusters with members of the last release, further versions of each Raft, etcd's own
+  tests, and that the ABI of both C libraries changes only with their SONAMEs
 - sanitizers: libFuzzer, etcd with the race detector, ThreadSanitizer for all tests that use
   threads, UndefinedBehaviorSanitizer's checks of pointers, and AddressSanitizer's check of local
   variables after a return
@@ -60,7 +60,7 @@ class Part:
     without: tuple[str, ...] = ()
     # Targets that match `without`, but belong to this part too.
     also: tuple[str, ...] = ()
-    # The Rafts whose tests for a release run members of earlier releases.
+    # The Rafts whose tests for a release run members of the last release.
     rafts: tuple[str, ...] = ()
     # Whether the part has tests with the tag "compiles".
     compiles: bool = False

@@ -16,11 +16,6 @@ ALLOWED = (
     Skip("tests", "//tests/adapters/nuraft:*", "NuRaft is in no package; *"),
     Skip("tests", "//tests/adapters/nuraft:nuraft_test *", "HAWSER_NURAFT_SOURCE is not set"),
 
-    # Releases up to 0.3.0 do not compile with NuRaft 3.0.0, and the oldest one lacks raft-rs.
-    Skip("tests", "//tests/adapters/nuraft:*", "release * does not support this nuraft"),
-    Skip("tests", "//tests/situations:raft_rs_releases_test *",
-         "release 03f2413 does not support this raft-rs"),
-
     # Bazel 7 and later are in no package. The variables in the reasons run these cases.
     Skip("build", "//tests/packaging:bazel_module_test *", "Debian has no Bazel 7 or later; *"),
     Skip("build", "//tests/packaging:bazel_module_test *", "downloads libraries; *"),

@@ -142,7 +142,7 @@ def optimized_steps(selected: list[parts.Part], release: bool) -> list[Step]:
     else:
         steps = [Step("build", bazel("build", "opt", targets, built, WITH_DIGESTS))]
     if release and (rafts := [raft for part in selected for raft in part.rafts]):
-        steps.append(Step("earlier releases", ["tests/situations/releases.py", *rafts]))
+        steps.append(Step("last release", ["tests/situations/releases.py", *rafts]))
     tests = bazel_test("tests", "opt", targets, built, f"--test_tag_filters={tags},-compiles")
     return [*steps, tests]
 

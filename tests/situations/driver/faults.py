@@ -12,8 +12,7 @@ from waiting import expect, until
 MIB = 1 << 20
 # More than the 4 MiB that Hawser sends ahead. It takes 3 s at SNAPSHOT_RATE.
 SNAPSHOT_MIB = 8
-# etcd keeps its log while it sends a snapshot, and for 30 s more. In earlier releases, a snapshot
-# waits 60 s for a receiver that has stopped.
+# etcd keeps its log while it sends a snapshot, and for 30 s more.
 DROP_LOG_PATIENCE_S = 120
 SNAPSHOT_RATE = "24mbit"
 SLOW_DISK_MS = 40

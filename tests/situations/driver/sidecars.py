@@ -13,8 +13,6 @@ from driver.network import RAFT_PORT, Host
 from waiting import PATIENCE_S, Broken
 
 HIDDEN_PORT = 7501
-# etcd with Hawser 0.2.1 or earlier needs a second port.
-PORT_OFFSETS = (0, 1)
 
 
 class ProxiedHost(Host):
@@ -23,9 +21,9 @@ class ProxiedHost(Host):
     def __init__(self, directory: Path, number: int) -> None:
         super().__init__(number)
         self.listen_address = f"127.0.0.1:{HIDDEN_PORT}"
-        ports = (f"{RAFT_PORT + offset}:{HIDDEN_PORT + offset}" for offset in PORT_OFFSETS)
+        ports = f"{RAFT_PORT}:{HIDDEN_PORT}"
         program = str(Path(__file__).with_name("proxy.py"))
-        self._proxy = Process(self.inside(sys.executable, program, self.ip, *ports),
+        self._proxy = Process(self.inside(sys.executable, program, self.ip, ports),
                               dict(os.environ), directory / f"{number}.proxy")
         self.ask_proxy("listen")
 

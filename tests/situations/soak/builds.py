@@ -3,7 +3,6 @@
 import hashlib
 import os
 import shutil
-import subprocess
 import sys
 from pathlib import Path
 
@@ -13,9 +12,6 @@ from builds import ROOT, Build, run
 from driver.member import Program
 from soak import groups
 from soak.site import Programs
-
-LAST_RELEASE = releases.COMMITS[-1]
-RELEASE_0_3_0 = "d159e3a"
 
 # The part of tools/test whose packages a member needs.
 PACKAGE_GROUPS = {"hashicorp": "go", "openraft": "rust", "raft-rs": "rust", "nuraft": "nuraft",
@@ -29,11 +25,6 @@ def has_nuraft() -> bool:
         return toolchains.flags_for_nuraft() is not None
     except ValueError as error:
         sys.exit(f"tools/soak: {error}")
-
-
-def _is_old(commit: str) -> bool:
-    return subprocess.run(["git", "merge-base", "--is-ancestor", RELEASE_0_3_0, commit], cwd=ROOT,
-                          capture_output=True, check=False).returncode != 0
 
 
 def build_card(card: Path) -> None:
@@ -51,10 +42,9 @@ def programs_of(rafts: list[str], transport: str, earlier: str,
     card = current.directory / "libhawser_card.so" if transport == "hawser" else None
     wants_release = transport == "hawser" and earlier != "none"
     release = releases.find(earlier) if wants_release else None
-    if wants_release and not release and earlier != LAST_RELEASE:
+    if wants_release and not release and earlier != releases.LAST_RELEASE:
         sys.exit(f"tools/soak: --earlier: the repository has no commit {earlier}")
-    with_release = {raft: release for raft in rafts
-                    if release and releases.can_run(release.directory.name, raft)}
+    members = [*rafts, *filter(None, map(MEMBERS_FOR_MOVES.get, rafts))]
 
     def own(raft: str) -> Path | None:
         return current.member(raft, "own") if transport == "hawser" else None
@@ -62,16 +52,14 @@ def programs_of(rafts: list[str], transport: str, earlier: str,
     if not is_built:
         if wants_release and not release:
             print(f"No member runs an earlier release: {releases.describe_lack(earlier)}")
-        elif release and (others := [raft for raft in rafts if raft not in with_release]):
-            print(f"No member of {', '.join(others)} runs {earlier}, which does not support it.")
         parts = sorted({"libraft", *(PACKAGE_GROUPS[raft] for raft in rafts)})  # For openssl.
         print(run("tools/setup", "--for", *parts), end="", flush=True)
         current.install()
         if card:
             build_card(card)
-        if release and with_release:
-            releases.build(release, list(with_release))
-        for raft in [*rafts, *filter(None, map(MEMBERS_FOR_MOVES.get, rafts))]:
+        if release:
+            releases.build(release, members)
+        for raft in members:
             current.build_member(raft, transport)
             if transport == "hawser":
                 groups.build_program(current, raft)
@@ -82,10 +70,9 @@ def programs_of(rafts: list[str], transport: str, earlier: str,
         return Program(build.prefix, build.member(raft, transport), transport)
 
     def programs(raft: str) -> Programs:
-        return Programs(program(current, raft),
-                        program(with_release[raft], raft) if raft in with_release else None, card,
+        return Programs(program(current, raft), program(release, raft) if release else None, card,
                         groups.program_of(current, raft) if transport == "hawser" else None,
-                        own(raft), release is not None and _is_old(earlier),
+                        own(raft),
                         programs(MEMBERS_FOR_MOVES[raft]) if raft in MEMBERS_FOR_MOVES else None)
 
     return {raft: programs(raft) for raft in rafts}

@@ -43,7 +43,7 @@ def _flap(storm: Storm, rng: random.Random, card: Card, fault: Fault, end: float
 
 def must_lose_nothing(plan: Plan) -> bool:
     """True if the members can carry frames over, and none ends a link for lack of memory."""
-    return plan.card and not plan.earlier_member and "memory_bytes_max" not in plan.options
+    return plan.card and "memory_bytes_max" not in plan.options
 
 
 def _lost_with_links(members: list[Member]) -> Counter[str]:

@@ -28,9 +28,8 @@ def _disturb(storm: Storm, member: Member, name: str,
              fault: Callable[[Member], ContextManager[None]], seconds: float) -> None:
     """Ends with a restart, also of a member that runs: it can notice a failed write much later."""
     with storm.claimed(member) as is_in_time:
-        program, process = member.program, member.process
-        is_current = (program.transport, program.prefix) == ("hawser", storm.cluster.program.prefix)
-        if not (is_in_time and process and (is_current or not storm.plan.raft.needs_disk_guard)):
+        process, has_hawser = member.process, member.program.transport == "hawser"
+        if not (is_in_time and process and (has_hawser or not storm.plan.raft.needs_disk_guard)):
             return
         with storm.noted(member, name):
             log_begin = member.log.stat().st_size

@@ -38,9 +38,8 @@ def _build_for_openraft(build: Build, program: Path) -> None:
     environment = toolchains.cargo_environment(str(build.prefix))
     workspace = ROOT / "tests/situations"
     with toolchains.cargo_target(str(workspace), environment):
-        messages = run("cargo", "test", "--workspace", f"--features={build.crate_features}",
-                       "--test=network", "--no-run", "--message-format=json-render-diagnostics",
-                       cwd=workspace, env=environment)
+        messages = run("cargo", "test", "--workspace", "--test=network", "--no-run",
+                       "--message-format=json-render-diagnostics", cwd=workspace, env=environment)
         for message in map(json.loads, messages.splitlines()):
             if message.get("executable") and message["target"]["name"] == "network":
                 shutil.copy(message["executable"], program)

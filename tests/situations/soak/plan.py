@@ -16,7 +16,6 @@ SHORT_PATH_STEP = 4 * ROTATION
 KIB, MIB = 1 << 10, 1 << 20
 COMMAND_BYTES_MAX = 5 * MIB
 PATH_COMMAND_BYTES_MAX = 256 * KIB
-OLD_COMMAND_BYTES_MAX = 16 * KIB
 # An append of NuRaft has up to 100 commands, and must arrive within the lease
 # (docs/reference/raft_faults.md).
 LONG_PATH_LEASE_COMMAND_BYTES_MAX = 512
@@ -60,9 +59,6 @@ class Plan:
     tls: bool = False
     card: bool = False
     earlier_member: bool = False
-    # That member's release is before 0.3.0. Such releases change some large commands
-    # (SECURITY.md), and can stall with small limits.
-    old_release: bool = False
     names: bool = False  # The members have host names, and exchange their addresses.
     proxies: bool = False
     path: Shape | None = None
@@ -103,8 +99,6 @@ class Plan:
         return random.Random(f"{self.raft.name} {self.seed} {purpose}")
 
     def command_bytes_max(self) -> int:
-        if self.old_release:
-            return OLD_COMMAND_BYTES_MAX
         if self.path_is_long and self.has_lease_of_adapter:
             return LONG_PATH_LEASE_COMMAND_BYTES_MAX
         return PATH_COMMAND_BYTES_MAX if self.path else COMMAND_BYTES_MAX
@@ -164,25 +158,24 @@ def _choose_network(plan: Plan) -> None:
     plan.card = turn == 0
     if plan.card and plan.generator("polling").random() < 0.5:
         plan.options["rdma_spin_us_max"] = 500
-    if plan.card and not plan.earlier_member:
+    if plan.card:
         plan.options["rdma_quarantine_ms"] = 2000  # Otherwise, five faults would end all RDMA.
     plan.path_is_long = turn == 1
     if plan.path_is_long or plan.seed % SHORT_PATH_STEP == 2:
         _choose_path(plan)
     if not plan.raft.is_example:
-        # The earlier releases can take one server for another (SECURITY.md).
-        plan.names = plan.seed % 2 == 1 and not plan.earlier_member
-        plan.proxies = rng.random() < 0.6 and not (plan.names or plan.card or plan.earlier_member)
+        plan.names = plan.seed % 2 == 1
+        plan.proxies = rng.random() < 0.6 and not (plan.names or plan.card)
     if plan.proxies and plan.fast_election == "direct":
         plan.fast_election = "on"
-    if plan.raft.shares_port and not plan.old_release:
+    if plan.raft.shares_port:
         plan.handed = rng.random() < 2 / 3 or not plan.raft.has_own_port
-        plan.moves = plan.handed and not (plan.names or plan.earlier_member)
+        plan.moves = plan.handed and not plan.names
 
 
 def _choose_limits(plan: Plan) -> None:
     rng, is_due = plan.generator("limits"), plan.seed % ROTATION == 2
-    if plan.old_release or not (is_due or rng.random() < 0.25):
+    if not (is_due or rng.random() < 0.25):
         return
     plan.options.update(_small_limits(rng, plan.members - 1))
     if plan.path:
@@ -200,8 +193,8 @@ def _choose_limits(plan: Plan) -> None:
         plan.lower_limit = MIB
 
 
-def plan_of(raft: Raft, seed: int, earlier_is_old: bool = False) -> Plan:
-    """Returns the cluster of a seed. See Plan.old_release for `earlier_is_old`."""
+def plan_of(raft: Raft, seed: int) -> Plan:
+    """Returns the cluster of a seed."""
     plan = Plan(raft, seed)
     rng = plan.generator("options")
     plan.members = rng.choice((3, 3, 3, 3, 5))
@@ -209,11 +202,9 @@ def plan_of(raft: Raft, seed: int, earlier_is_old: bool = False) -> Plan:
     plan.fast_election = rng.choice(raft.fast_election)
     plan.election_ms = rng.choice(raft.election_ms)
     plan.tls = seed % 4 < 2
-    plan.earlier_member = seed % 5 == 0 and not (earlier_is_old and seed % ROTATION == 2)
-    plan.old_release = plan.earlier_member and earlier_is_old
+    plan.earlier_member = seed % 5 == 0
     plan.self_check = rng.random() < 0.5
-    # The leases of earlier releases have known faults (SECURITY.md).
-    plan.lease = raft.lease is not None and not plan.earlier_member
+    plan.lease = raft.lease is not None
     plan.disks_fail = raft.has_storage and seed % 2 == 0
     _choose_network(plan)
     _choose_limits(plan)

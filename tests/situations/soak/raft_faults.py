@@ -44,8 +44,6 @@ def _slow_disk(member: Member, ms_per_entry: int) -> Iterator[None]:
 
 
 def disk(storm: Storm, rng: random.Random, member: Member, seconds: float) -> None:
-    if storm.is_fragile(member):
-        return
     ms_per_entry = rng.choice((STALL_MS, int(log_uniform(rng, 1, 40))))
     fault = "stalled disk" if ms_per_entry == STALL_MS else f"disk with {ms_per_entry} ms"
     with storm.noted(member, fault), _slow_disk(member, ms_per_entry):
@@ -71,7 +69,7 @@ def isolate_leader(storm: Storm, rng: random.Random, _: Member, seconds: float) 
             stack.enter_context(cluster.program.card.cut())
         if state == "frozen":
             stack.enter_context(faults.frozen(cluster, leader))
-        elif state == "stalled" and not storm.is_fragile(leader):
+        elif state == "stalled":
             stack.enter_context(_slow_disk(leader, STALL_MS))
         storm.wait_for(lambda: storm.watcher.leader is not leader, SUCCESSOR_TIMEOUT_S)
         storm.ending.wait(seconds)
@@ -86,8 +84,6 @@ def slow_snapshot(others: list[Kind], storm: Storm, rng: random.Random, member: 
     """
     own = random.Random(rng.random())
     receiver = storm.follower(own, member)
-    if storm.is_fragile(receiver):
-        return
     with limited(storm, receiver, own.uniform(6, 20)):
         with storm.claimed(receiver) as is_in_time:
             if not is_in_time or receiver is storm.watcher.leader:

@@ -36,8 +36,6 @@ class Raft:
     election_ms: tuple[int | None, ...] = (None,)
     # True if the state machine stores whole commands, so that a member grows with each of them.
     stores_commands: bool = False
-    # True if slow disks and restarts can break the adapter of an old release (SECURITY.md).
-    old_release_is_fragile: bool = False
     # A text in the log of a member that the Raft ends because of its own fault, and that fault.
     # Only such a crash is repeated over the stock transport.
     own_crash: tuple[str, str] | None = None
@@ -57,7 +55,7 @@ class Raft:
     stock_resolves_names: bool = True
     # True if the Raft brings its own storage. The other members have a journal for the tests.
     has_storage: bool = False
-    # True if a failed write can lose entries with the stock transport or an earlier release.
+    # True if a failed write can lose entries with the stock transport.
     needs_disk_guard: bool = False
     # True if a leader commits only when a majority has its last entry, as in libraft 0.15.
     needs_pauses: bool = False
@@ -72,8 +70,8 @@ RAFTS = {raft.name: raft for raft in (
                     "longer log than the leader's own snapshot (create_sync_snapshot_req)")),
     Raft("etcd", stores_commands=True, shares_port=True, has_own_port=False, has_storage=True),
     Raft("libraft", bytes_min=8, bytes_step=8, merge_runs=("true", "false"),
-         election_ms=(400, 1000), old_release_is_fragile=True, stock_resolves_names=False,
-         has_storage=True, needs_disk_guard=True, needs_pauses=True),
+         election_ms=(400, 1000), stock_resolves_names=False, has_storage=True,
+         needs_disk_guard=True, needs_pauses=True),
     # An entry without data begins the term of a leader. Groups that sleep need evidence.
     Raft("raft-rs", bytes_min=1, merge_runs=("true", "false"), fast_election=("on", "direct"),
          has_reads=False, is_example=True),

@@ -63,9 +63,8 @@ def _pile_up(storm: Storm) -> None:
 
 def _background(plan: Plan) -> list[Kind]:
     """Returns the kinds that any storm of a cluster can have."""
-    possible = {GAP: True, GAPS: True, SHUTDOWN: not plan.old_release,
-                CARD: plan.card, RESETS: plan.proxies,
-                CERTIFICATES: plan.tls, DRAIN: not plan.old_release, PIN: not plan.old_release}
+    possible = {GAP: True, GAPS: True, SHUTDOWN: True, CARD: plan.card, RESETS: plan.proxies,
+                CERTIFICATES: plan.tls, DRAIN: True, PIN: True}
     return [kind for kind, is_possible in possible.items() if is_possible]
 
 

@@ -24,7 +24,6 @@ class Programs:
     card: Path | None = None  # libhawser_card.so
     groups: Path | None = None  # The random test with many groups.
     own: Path | None = None  # The member program for the Raft's stock transport.
-    earlier_is_old: bool = False  # See Plan.old_release.
     for_moves: "Programs | None" = None  # Replaces these in a cluster with Plan.moves.
 
     def over_stock_transport(self) -> "Programs | None":
@@ -74,9 +73,7 @@ class Site:
         return host
 
     def _options(self, **further: object) -> str:
-        options = {**self._plan.options, **further}
-        if not self._plan.old_release:
-            options["change_token_file"] = self._token
+        options = {**self._plan.options, **further, "change_token_file": self._token}
         return " ".join(f"{name}={value}" for name, value in options.items())
 
     def _usual_program(self) -> Program:
@@ -102,8 +99,6 @@ class Site:
         program, earlier = self.cluster.program, self._programs.earlier
         if self._plan.earlier_member and earlier:
             program = replace(program, prefix=earlier.prefix, path=earlier.path)
-            if program.compression == "stream":  # Earlier releases lack this value.
-                program = replace(program, compression="on")
         if self._plan.lower_limit:
             options = self._options(message_bytes_max=self._plan.lower_limit)
             program = replace(program, variables={**program.variables, "MEMBER_OPTIONS": options})

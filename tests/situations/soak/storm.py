@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Callable, Iterator, NamedTuple
 
 from driver.cluster import Cluster
-from driver.member import Member
+from driver.member import Member, Program
 from soak.plan import Plan
 from soak.watcher import Watcher
 from waiting import until
@@ -43,15 +43,12 @@ class Storm:
         self.removed: list[Member] = []
         self._claims: dict[Member, threading.Lock] = defaultdict(threading.Lock)
         self._own = own
+        self._with_hawser: dict[Member, Program] = {}  # What each member ran before its moves.
         self._name = name
         self._transports = self.generator("transports")
 
     def generator(self, purpose: str) -> random.Random:
         return self.plan.generator(f"{self._name} {purpose}")
-
-    def is_fragile(self, member: Member) -> bool:
-        is_earlier = member.program.prefix != self.cluster.program.prefix
-        return is_earlier and self.plan.old_release and self.plan.raft.old_release_is_fragile
 
     def victim(self, rng: random.Random) -> Member:
         """Prefers the leader, and members that have another fault at this time."""
@@ -96,7 +93,7 @@ class Storm:
 
     def stop_process(self, rng: random.Random, member: Member, seconds: float) -> None:
         fault = rng.choice((*2 * (self._kill, self._freeze), self._terminate, self._interrupt))
-        self._stop(self._freeze if self.is_fragile(member) else fault, member, seconds)
+        self._stop(fault, member, seconds)
 
     def shut_down(self, _: random.Random, member: Member, seconds: float) -> None:
         self._stop(self._terminate, member, seconds)
@@ -128,14 +125,16 @@ class Storm:
 
     def _choose_transport(self, member: Member, own: Path) -> None:
         """Chooses the program for the next start. After the storm, that is the one with Hawser."""
-        usual = self.cluster.program
+        usual = self._with_hawser.setdefault(member, member.program)
         is_due = not self.watcher.moves or self._transports.random() < OWN_TRANSPORT_SHARE
         leaves = is_due and not self.ending.is_set()
-        path, transport = (own, "own") if leaves else (usual.path, usual.transport)
-        if transport != member.program.transport:
+        # Also for a member of an earlier release, `own` is built with the current installation.
+        stock = replace(usual, prefix=self.cluster.program.prefix, path=own, transport="own")
+        program = stock if leaves else usual
+        if program.transport != member.program.transport:
             self.note(f"{member}: moves {'out of' if leaves else 'to'} Hawser")
             self.watcher.moves += 1
-        member.program = replace(member.program, path=path, transport=transport)
+        member.program = program
 
     def _stop(self, fault: Callable[[Member, float], None], member: Member, seconds: float) -> None:
         with self.claimed(member) as is_in_time:
