@@ -65,17 +65,18 @@
  * closed all full segments, and the server leaves its cluster if that takes a minute. A running
  * server also looks for such a segment once a second while it writes, and leaves if it finds one.
  * These checks run on the server's loop, so a file system that hangs also delays its heartbeats.
- * raft_start removes the segments that an interrupted installation of a snapshot has left.
  *
- * A kill during a truncation can leave two segments that overlap. raft_init deletes the longer one
- * if they are the last closed segments, the shorter one is a single batch and not older, and all
- * open segments with entries are newer still. If the snapshot has all entries of overlapping
- * segments, raft_init deletes them and the earlier ones. It logs what it has deleted. It refuses
- * any other overlap, even in the rare case that the log is sound. Never copy a segment into the
- * directory: if it looks like such a shorter one, raft_init deletes the sound segment.
+ * The adapter deletes and replaces no segment. It sets a segment aside by putting "unused-" before
+ * its name, and logs that. raft_uv ignores such a file, so it stays until you delete it.
+ * - A kill during a truncation can leave two segments that overlap. raft_init sets the shorter one
+ *   aside if the longer one begins with the same entries, and no open segment has entries.
+ * - If the snapshot has all entries of overlapping segments, raft_init sets them and the earlier
+ *   ones aside. It refuses any other overlap, even in the rare case that the log is sound.
+ * - The first write after raft_start sets aside the segments that raft_uv has not loaded, as after
+ *   an interrupted installation of a snapshot.
  *
  * If a truncation fails, as on a full disk, raft_uv stores the next append at wrong indexes. The
- * adapter removes that append before it is confirmed. In case of a kill before that removal, the
+ * adapter sets that append aside before it is confirmed. In case of a kill before that, the
  * temporary file mark-after-N-INDEX makes raft_init refuse the log.
  *
  * The check in raft_init has these limits, because an open segment contains no index:

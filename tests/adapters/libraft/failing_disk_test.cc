@@ -267,9 +267,10 @@ TEST_F(FailingDiskTest, AppendAfterAFailedTruncationIsNeitherConfirmedNorLoaded)
   }
   EXPECT_EQ(append.data, nullptr);
   node->Stop();
+  EXPECT_TRUE(std::filesystem::equivalent(kept, node->directory() + "/unused-open-2"));
   // A kill right after the write would have left the segment with the append.
   std::filesystem::rename(kept, segment);
-  const absl::Status after_kill = CheckLogBeforeStart(node->directory()).status();
+  const absl::Status after_kill = CheckLogBeforeStart(node->directory(), [](absl::string_view) {});
   EXPECT_TRUE(absl::StrContains(after_kill.message(), "failed truncation")) << after_kill;
   std::filesystem::remove(segment);
   ExpectRecovery(node);

@@ -171,12 +171,26 @@ class DirectoryCheckTest : public testing::Test {
     directory_.Write(name, content);
     fs::last_write_time(directory_.Path(name), now_ - std::chrono::milliseconds(age_ms));
   }
-  // By default, the segment is one batch, like the copy that a truncation makes.
-  void Closed(int first, int last, int age_ms = 60000, int entries_of_later_batches = 0) {
-    std::string content(64, '\1');
-    StoreLittle<uint64_t>(last - first + 1 - entries_of_later_batches, &content[16]);
-    Write(absl::StrCat(absl::Dec(first, absl::kZeroPad16), "-", absl::Dec(last, absl::kZeroPad16)),
-          age_ms, content);
+  static std::string NameOf(int first, int last) {
+    return absl::StrCat(absl::Dec(first, absl::kZeroPad16), "-", absl::Dec(last, absl::kZeroPad16));
+  }
+  // Returns a batch of raft_uv in which the data of each entry is its index plus `salt`.
+  static std::string Batch(int first, int last, uint64_t salt = 0) {
+    const auto word = [](uint64_t number) {
+      std::string bytes(8, '\0');
+      StoreLittle(number, bytes.data());
+      return bytes;
+    };
+    std::string headers = word(/*checksums=*/last) + word(last - first + 1);
+    std::string data;
+    for (int index = first; index <= last; ++index) {
+      headers += word(/*term=*/2) + word(RAFT_COMMAND | uint64_t{8} << 32);
+      data += word(index + salt);
+    }
+    return headers + data;
+  }
+  void Closed(int first, int last, int age_ms = 60000) {
+    Write(NameOf(first, last), age_ms, format_ + Batch(first, last));
   }
   void Closed(const Ranges& ranges) {
     for (const auto& [first, last] : ranges) Closed(first, last);
@@ -187,9 +201,9 @@ class DirectoryCheckTest : public testing::Test {
     Write(absl::StrCat("open-", counter), age_ms, content);
   }
   void Prepared(int counter) { Write(absl::StrCat("open-", counter), 0, std::string(64, '\0')); }
-  void Snapshot(int index) {
-    Write(absl::StrCat("snapshot-2-", index, "-1"), 0, "data");
-    Write(absl::StrCat("snapshot-2-", index, "-1.meta"), 0, "configuration");
+  void Snapshot(int index, int term = 2) {
+    Write(absl::StrCat("snapshot-", term, "-", index, "-1"), 0, "data");
+    Write(absl::StrCat("snapshot-", term, "-", index, "-1.meta"), 0, "configuration");
   }
   void Mark(int counter, int index) {
     fs::create_hard_link(directory_.Path(absl::StrCat("open-", counter)),
@@ -210,6 +224,11 @@ class DirectoryCheckTest : public testing::Test {
     return ranges;
   }
 
+  absl::Status SetAsideBefore(uint64_t index) {
+    return SetAsideUnloadedFiles(directory_.Path(""), index, [](absl::string_view) {});
+  }
+
+  const std::string format_ = std::string("\1\0\0\0\0\0\0\0", 8);
   TestDirectory directory_;
   const fs::file_time_type now_ = fs::file_time_type::clock::now();
 };
@@ -267,7 +286,7 @@ TEST_F(DirectoryCheckTest, FileOfTheProgramIsNoMark) {
   for (const char* name : names) Write(name, 0, directory_.Read("open-1"));
   EXPECT_FALSE(IsRefused());
   Write("mark-1-5", 0, "of an earlier segment");
-  ASSERT_TRUE(RemoveUnloadedFiles(directory_.Path(""), 1).ok());
+  ASSERT_TRUE(SetAsideBefore(1).ok());
   for (const char* name : names) EXPECT_TRUE(fs::exists(directory_.Path(name))) << name;
   EXPECT_FALSE(fs::exists(directory_.Path("mark-1-5")));
 }
@@ -317,29 +336,49 @@ TEST_F(DirectoryCheckTest, MarkedAppendIsRefusedOnlyBehindOldEntries) {
   EXPECT_FALSE(IsRefused());  // The truncation has not begun.
   Open(4);
   fs::remove(directory_.Path("open-3"));
-  EXPECT_TRUE(IsRefused("failed truncation"));
+  EXPECT_TRUE(IsRefused("failed truncation, as mark-after-3-8 shows"));
+  fs::remove(directory_.Path(NameOf(1, 10)));
   Closed(1, 7);
   EXPECT_FALSE(IsRefused());
   Open(3);
   EXPECT_TRUE(IsRefused("failed truncation"));
-  ASSERT_TRUE(RemoveUnloadedFiles(directory_.Path(""), 1).ok());
+  ASSERT_TRUE(SetAsideBefore(1).ok());
   EXPECT_FALSE(fs::exists(directory_.Path("mark-after-3-8")));
 }
 
-TEST_F(DirectoryCheckTest, InterruptedTruncationOfTheLastSegmentIsCompleted) {
-  const auto expect_completion = [this] {
-    Closed({{1, 10}, {11, 15}, {11, 20}});
-    EXPECT_FALSE(IsRefused());
-    EXPECT_EQ(ClosedRanges(), (Ranges{{1, 10}, {11, 15}}));
-  };
-  expect_completion();
+TEST_F(DirectoryCheckTest, InterruptedTruncationIsUndone) {
+  Closed({{1, 10}, {11, 15}});
+  Write(NameOf(11, 20), 0, format_ + Batch(11, 12) + Batch(13, 20));
   Prepared(4);
-  expect_completion();
-  Open(3);  // raft_uv alone starts from the shorter segment once.
-  expect_completion();
+  EXPECT_FALSE(IsRefused());
+  EXPECT_EQ(ClosedRanges(), (Ranges{{1, 10}, {11, 20}}));
+  EXPECT_EQ(directory_.Read("unused-" + NameOf(11, 15)), format_ + Batch(11, 15));
+  Closed({{11, 15}, {21, 30}});
+  EXPECT_FALSE(IsRefused());
+  EXPECT_EQ(ClosedRanges(), (Ranges{{1, 10}, {11, 20}, {21, 30}}));
 }
 
-TEST_F(DirectoryCheckTest, OverlapIsRemovedOnceTheSnapshotHasItsEntries) {
+TEST_F(DirectoryCheckTest, SegmentThatIsSetAsideReplacesNoEarlierOne) {
+  const std::string name = NameOf(1, 10);
+  for (const char* content : {"first", "second", "third"}) {
+    Write(name, 0, content);
+    ASSERT_TRUE(SetAsideBefore(11).ok());
+  }
+  EXPECT_EQ(ClosedRanges(), Ranges());
+  EXPECT_EQ(directory_.Read("unused-" + name), "first");
+  EXPECT_EQ(directory_.Read("unused-" + name + ".2"), "second");
+  EXPECT_EQ(directory_.Read("unused-" + name + ".3"), "third");
+}
+
+TEST_F(DirectoryCheckTest, NamesWithoutLeadingZerosAreOrderedByNumber) {
+  Write("1-9", 0, format_ + Batch(1, 9));
+  Write("10-20", 0, format_ + Batch(10, 20));
+  Closed(21, 30);
+  EXPECT_FALSE(IsRefused());
+  EXPECT_EQ(ClosedRanges(), (Ranges{{1, 9}, {10, 20}, {21, 30}}));
+}
+
+TEST_F(DirectoryCheckTest, OverlapIsSetAsideOnceTheSnapshotHasItsEntries) {
   const Ranges overlaps[] = {{{11, 15}, {11, 20}, {16, 30}},
                              {{11, 20}, {16, 30}},
                              {{11, 15}, {11, 30}, {16, 18}, {19, 30}},
@@ -354,6 +393,9 @@ TEST_F(DirectoryCheckTest, OverlapIsRemovedOnceTheSnapshotHasItsEntries) {
     Snapshot(30);
     EXPECT_FALSE(IsRefused());
     EXPECT_EQ(ClosedRanges(), (Ranges{{31, 40}}));
+    for (const auto& [first, last] : ranges) {
+      EXPECT_TRUE(fs::exists(directory_.Path("unused-" + NameOf(first, last))));
+    }
     Clear();
   }
 }
@@ -382,20 +424,13 @@ TEST_F(DirectoryCheckTest, RemovalOfAnOverlapMovesNoOpenSegment) {
 TEST_F(DirectoryCheckTest, OldOverlapAndInterruptedTruncationAreBothRepaired) {
   Closed({{11, 20}, {16, 30}, {31, 37}, {31, 40}});
   Snapshot(35);
-  Open(5);
-  Mark(5, 41);
-  EXPECT_TRUE(IsRefused());
-  fs::remove(directory_.Path("mark-5-41"));
   EXPECT_FALSE(IsRefused());
-  EXPECT_EQ(ClosedRanges(), (Ranges{{31, 37}}));
+  EXPECT_EQ(ClosedRanges(), (Ranges{{31, 40}}));
 }
 
 TEST_F(DirectoryCheckTest, AnyOtherOverlapIsRefused) {
-  const Ranges others[] = {{{11, 15}, {21, 30}},
-                           {{11, 15}, {16, 18}},
-                           {{11, 15}, {11, 13}},
-                           {{16, 18}, {16, 25}},
-                           {{20, 24}}};
+  const Ranges others[] = {
+      {{11, 15}, {16, 18}}, {{11, 15}, {11, 13}}, {{16, 18}, {16, 25}}, {{20, 24}}};
   for (const Ranges& ranges : others) {
     Closed(11, 20);
     Closed(ranges);
@@ -404,9 +439,9 @@ TEST_F(DirectoryCheckTest, AnyOtherOverlapIsRefused) {
   }
 }
 
-TEST_F(DirectoryCheckTest, PairWithoutTheCopyOfATruncationIsRefused) {
+TEST_F(DirectoryCheckTest, RestoredSegmentBesideOtherEntriesIsRefused) {
   Closed(1, 10);
-  Closed(1, 5, 0, 2);
+  Write(NameOf(1, 5), 0, format_ + Batch(1, 5, /*salt=*/100));
   EXPECT_TRUE(IsRefused("0001-0000000000000005 overlaps 0000000000000001-0000000000000010"));
 }
 
@@ -418,12 +453,9 @@ TEST_F(DirectoryCheckTest, UnreadableCopyIsAnErrorButNoDamage) {
   EXPECT_TRUE(absl::StartsWith(error, "io: cannot read the segment ")) << error;
 }
 
-TEST_F(DirectoryCheckTest, PairIsRefusedIfItsTimesDoNotFitATruncation) {
-  Closed(1, 5, 1000);
-  Closed(1, 10, 0);
-  EXPECT_TRUE(IsRefused("overlaps"));
-  Closed(1, 10);
-  Open(3, 1000);
+TEST_F(DirectoryCheckTest, PairIsRefusedIfAnOpenSegmentHasEntries) {
+  Closed({{1, 5}, {1, 10}});
+  Open(3);
   EXPECT_TRUE(IsRefused("overlaps"));
 }
 
@@ -463,10 +495,17 @@ TEST_F(DirectoryCheckTest, SegmentBetweenTheLogAndASnapshotIsRefused) {
 }
 
 TEST_F(DirectoryCheckTest, SegmentOfATermBeforeTheSnapshotIsRefused) {
-  Open(2, 0, 1);
+  Open(2);
+  Prepared(3);
+  Snapshot(50, /*term=*/3);
+  EXPECT_TRUE(IsRefused());
+}
+
+TEST_F(DirectoryCheckTest, SegmentThatBeginsWithTheEntryOfARecoveryIsAccepted) {
+  Open(2, 0, /*term=*/1);
   Prepared(3);
   Snapshot(50);
-  EXPECT_TRUE(IsRefused());
+  EXPECT_FALSE(IsRefused());
 }
 
 }  // namespace

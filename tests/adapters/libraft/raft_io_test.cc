@@ -58,9 +58,9 @@ class RaftIoTest : public ScriptedServerTest {
     }
     return loaded;
   }
-  void StoreSnapshotOfFirstEntry() {
+  void StoreSnapshot(raft_index index) {
     Configure({address_});
-    const raft_snapshot snapshot = {1, 1, server_.configuration, 1, &entries_[0].buf, 1};
+    const raft_snapshot snapshot = {index, 1, server_.configuration, 1, &entries_[0].buf, 1};
     int status = kPending;
     raft_io_snapshot_put request = {&status, nullptr};
     ASSERT_EQ(io_.snapshot_put(&io_, 10, &request, &snapshot, &StoreStatus<raft_io_snapshot_put>),
@@ -165,7 +165,7 @@ TEST_F(RaftIoTest, KillDuringATruncationLosesNoLaterEntry) {
   Open();
   Load();
   Store(3);
-  StoreSnapshotOfFirstEntry();
+  StoreSnapshot(/*index=*/1);
   std::filesystem::copy_file(old_segment, directory_.Path("copy"));
   ASSERT_EQ(io_.truncate(&io_, 3), 0);
   Store(1);
@@ -174,12 +174,32 @@ TEST_F(RaftIoTest, KillDuringATruncationLosesNoLaterEntry) {
   std::filesystem::rename(directory_.Path("copy"), old_segment);
 
   Open();
-  EXPECT_TRUE(Logged("removed the obsolete ones: 0000000000000001-0000000000000003"));
-  EXPECT_EQ(Load().entries, 2u);
+  EXPECT_TRUE(Logged("set aside the segment 0000000000000001-0000000000000002"));
+  EXPECT_EQ(Load().entries, 3u);
   Store(3);
   Close();
   Open();
-  EXPECT_EQ(Load().entries, 5u);
+  EXPECT_EQ(Load().entries, 6u);
+}
+
+TEST_F(RaftIoTest, SegmentBeforeTheSnapshotStaysUntilTheFirstWriteSetsItAside) {
+  const std::string name = "0000000000000001-0000000000000003";
+  Open();
+  Load();
+  Store(3);
+  Store(3);
+  StoreSnapshot(/*index=*/6);
+  Close();
+  // The operator has only an earlier copy of the log.
+  ASSERT_TRUE(std::filesystem::remove(directory_.Path("0000000000000001-0000000000000006")));
+  directory_.Write(name, "the only copy");
+
+  Open();
+  EXPECT_EQ(Load().entries, 0u);
+  EXPECT_EQ(directory_.Read(name), "the only copy");
+  Store(1);
+  EXPECT_EQ(directory_.Read("unused-" + name), "the only copy");
+  EXPECT_TRUE(Logged("set aside the segment 0000000000000001-0000000000000003"));
 }
 
 TEST_F(RaftIoTest, AppendWithOddLengthInAnyEntryIsNotStored) {
