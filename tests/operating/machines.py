@@ -55,7 +55,7 @@ class Machines:
         self.create_certificates()
         for node in NODES:
             os.mkdir(f"{self.directory}/{node}")
-            self.start(node)
+            self.start(node, "--bootstrap")
         return self
 
     def __exit__(self, *_):
@@ -106,7 +106,7 @@ class Machines:
             subprocess.run(["sh", "-ec", script], cwd=self.directory, check=True,
                            stderr=subprocess.DEVNULL)
 
-    def start(self, node):
+    def start(self, node, *flags):
         """Starts a server with the kv.conf of tutorial.md."""
         conf = code_block(f"{self.docs}/tutorial.md", "--directory=/var/lib/kv")
         conf = conf.replace("--id=1", f"--id={node}")
@@ -115,8 +115,8 @@ class Machines:
         conf = conf.replace("/etc/kv/node.", f"{self.directory}/node{node}.")
         path = self.write(f"kv{node}.conf", conf)
         with open(f"{self.directory}/{node}.log", "ab") as log:
-            self.servers[node] = subprocess.Popen(
-                self.wrap(node, [self.kv, f"--flagfile={path}", "serve"]), stdout=log, stderr=log)
+            command = self.wrap(node, [self.kv, f"--flagfile={path}", *flags, "serve"])
+            self.servers[node] = subprocess.Popen(command, stdout=log, stderr=log)
 
     def write(self, name, text):
         """Writes a documented file with the paths of this test, and returns its path."""

@@ -7,6 +7,7 @@
 
 #include "absl/flags/flag.h"
 #include "absl/flags/usage.h"
+#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
@@ -23,9 +24,11 @@ ABSL_FLAG(std::string, servers, "",
 ABSL_FLAG(int, id, 0, "serve: the ID of this server");
 ABSL_FLAG(std::string, directory, "", "serve: an existing directory for the log and snapshots");
 ABSL_FLAG(unsigned, snapshot_entries, 1024, "serve: number of entries between two snapshots");
-ABSL_FLAG(
-    bool, join, false,
-    "serve: the cluster exists and this server has lost its data; the others send a snapshot");
+ABSL_FLAG(bool, bootstrap, false,
+          "serve: create a new cluster if the directory is empty; pass it only at the first start");
+ABSL_FLAG(bool, allow_any_client, false,
+          "serve: allow a client address other than loopback, at which everybody can read and "
+          "write all keys, without TLS");
 ABSL_FLAG(bool, grpc_only, false, "serve: do not use RDMA");
 ABSL_FLAG(bool, compression, false,
           "serve: compress the traffic to servers that have this flag, too");
@@ -54,21 +57,32 @@ namespace {
 
 constexpr char kUsage[] =
     "A replicated key-value store on libraft and Hawser.\n\n"
-    "    hawser-kv --servers=... --id=N --directory=DIR serve\n"
+    "    hawser-kv --servers=... --id=N --directory=DIR [--bootstrap] serve\n"
     "    hawser-kv --flagfile=FILE serve         reads flags from a file, one on each line\n"
     "    hawser-kv --servers=... put KEY VALUE\n"
     "    hawser-kv --servers=... get KEY\n"
     "    hawser-kv --servers=... transfer [ID]   makes another server the leader\n"
     "    hawser-kv --servers=... status          shows all servers and their streams";
 
+// Returns `text`, which can come from a server, without the bytes that could control a terminal.
+std::string Printable(absl::string_view text) {
+  std::string printable(text);
+  for (char& c : printable) {
+    if (c != '\n' && !absl::ascii_isprint(static_cast<unsigned char>(c))) c = '?';
+  }
+  return printable;
+}
+
 int Fail(absl::string_view words) {
-  std::fprintf(stderr, "kv: %.*s\n", static_cast<int>(words.size()), words.data());
+  std::fprintf(stderr, "kv: %s\n", Printable(words).c_str());
   return 1;
 }
 
 // Prints `line`, and returns the exit code.
 int Print(const std::string& line) {
-  if (std::printf("%s\n", line.c_str()) >= 0 && std::fflush(stdout) == 0) return 0;
+  const std::string text = line + "\n";
+  const size_t written = std::fwrite(text.data(), 1, text.size(), stdout);
+  if (written == text.size() && std::fflush(stdout) == 0) return 0;
   std::perror("kv: cannot write the output");
   return 1;
 }
@@ -126,7 +140,8 @@ int Serve(const std::map<raft_id, KvServerOptions::Member>& members) {
   options.members = members;
   options.directory = absl::GetFlag(FLAGS_directory);
   options.io.transport.cluster_id = "kv-demo";
-  options.join = absl::GetFlag(FLAGS_join);
+  options.bootstrap = absl::GetFlag(FLAGS_bootstrap);
+  options.allow_any_client = absl::GetFlag(FLAGS_allow_any_client);
   options.snapshot_entries = absl::GetFlag(FLAGS_snapshot_entries);
   SetNetwork(&options.io.transport);
   SetAdmin(&options.admin);
@@ -146,10 +161,27 @@ int ShowStatus(const std::vector<std::string>& addresses) {
   for (const std::string& address : addresses) {
     const absl::StatusOr<std::string> response = AskServer(address, "status", absl::Seconds(2));
     const std::string text = response.ok() ? *response : std::string(response.status().message());
-    if (Print(text) != 0) return 1;
+    if (Print(Printable(text)) != 0) return 1;
     responded = responded || response.ok();
   }
   return responded ? 0 : Fail("no server responds");
+}
+
+// Sends a put, a get or a transfer. A request is one line, and spaces separate its words.
+int Request(const std::vector<std::string>& addresses, const std::vector<std::string>& words) {
+  const bool is_put = words[0] == "put";
+  if (is_put && words.size() > 3) return Fail("put takes one value; enclose it in quotes");
+  for (size_t i = 0; i < words.size(); ++i) {
+    if (absl::StrContains(words[i], '\n')) return Fail("an argument must not have a line break");
+    const bool is_value = is_put && i == 2;
+    if (!is_value && absl::StrContains(words[i], ' ')) return Fail("only a value can have spaces");
+  }
+  const absl::StatusOr<std::string> response = AskLeader(
+      addresses, absl::StrJoin(words, " "), absl::Seconds(absl::GetFlag(FLAGS_patience_seconds)));
+  if (!response.ok()) return Fail(response.status().message());
+  // "failed:" begins the response to a request that the server does not understand.
+  if (absl::StartsWith(*response, "failed:")) return Fail(*response);
+  return Print(absl::StartsWith(*response, "value ") ? *response : Printable(*response));
 }
 
 int Main(const std::vector<std::string>& words) {
@@ -162,11 +194,7 @@ int Main(const std::vector<std::string>& words) {
   if (words.empty()) return Fail("no command given; use serve, put, get, transfer or status");
   if (words[0] == "serve") return Serve(members);
   if (words[0] == "status") return ShowStatus(addresses);
-  const absl::StatusOr<std::string> response = AskLeader(
-      addresses, absl::StrJoin(words, " "), absl::Seconds(absl::GetFlag(FLAGS_patience_seconds)));
-  if (!response.ok()) return Fail(response.status().message());
-  // "failed:" begins the response to a request that the server does not understand.
-  return absl::StartsWith(*response, "failed:") ? Fail(*response) : Print(*response);
+  return Request(addresses, words);
 }
 
 }  // namespace

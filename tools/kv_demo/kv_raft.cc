@@ -5,6 +5,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "base/log.h"
 #include "tools/kv_demo/kv_server.h"
 
 namespace hawser::kv {
@@ -29,10 +30,15 @@ absl::Status KvServer::OpenRaft() {
   raft_set_pre_vote(&raft_, true);
   raft_set_snapshot_threshold(&raft_, options_.snapshot_entries);
   raft_set_snapshot_trailing(&raft_, options_.snapshot_entries / 4);
-  if (absl::Status status = options_.join ? absl::OkStatus() : Bootstrap(); !status.ok()) {
+  if (absl::Status status = options_.bootstrap ? Bootstrap() : absl::OkStatus(); !status.ok()) {
     return status;
   }
   if (raft_start(&raft_) != 0) return absl::InternalError(raft_errmsg(&raft_));
+  if (raft_.configuration.n == 0) {
+    Log(LogLevel::kWarning,
+        absl::StrCat(options_.directory, " has no data, so this server waits for a leader; ",
+                     "the servers of a new cluster need --bootstrap"));
+  }
   return absl::OkStatus();
 }
 
@@ -47,8 +53,11 @@ absl::Status KvServer::Bootstrap() {
   }
   const int status = raft_bootstrap(&raft_, &configuration);
   raft_configuration_close(&configuration);
-  // RAFT_CANTBOOTSTRAP means that the directory already contains a configuration.
-  if (status != 0 && status != RAFT_CANTBOOTSTRAP) return absl::InternalError(io_.errmsg);
+  if (status == RAFT_CANTBOOTSTRAP) {
+    Log(LogLevel::kWarning, "--bootstrap is ignored, because the directory has data; remove it");
+  } else if (status != 0) {
+    return absl::InternalError(io_.errmsg);
+  }
   return absl::OkStatus();
 }
 

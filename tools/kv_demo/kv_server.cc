@@ -1,5 +1,7 @@
 #include "tools/kv_demo/kv_server.h"
 
+#include <netinet/in.h>
+
 #include <csignal>
 #include <memory>
 #include <utility>
@@ -84,7 +86,24 @@ KvServer::KvServer(const KvServerOptions& options) : options_(options) {}
 
 KvServer::~KvServer() = default;
 
+absl::StatusOr<sockaddr_in> KvServer::ClientAddress() const {
+  const std::string& text = options_.members.at(options_.id).client_address;
+  sockaddr_in address;
+  if (!SocketAddress(text, &address)) {
+    return absl::InvalidArgumentError(absl::StrCat(text, " is not of the form IP:port"));
+  }
+  const bool is_loopback = ntohl(address.sin_addr.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET;
+  if (!is_loopback && !options_.allow_any_client) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "everybody who reaches the client address ", text,
+        " could read and write all keys; use a loopback address, or pass --allow_any_client"));
+  }
+  return address;
+}
+
 absl::Status KvServer::Run() {
+  const absl::StatusOr<sockaddr_in> client_address = ClientAddress();
+  if (!client_address.ok()) return client_address.status();
   signal(SIGPIPE, SIG_IGN);
   signal(SIGXFSZ, SIG_IGN);
   if (const int status = uv_loop_init(&loop_); status != 0) {
@@ -94,7 +113,7 @@ absl::Status KvServer::Run() {
   report_timer_.data = this;
   if (absl::Status status = OpenRaft(); !status.ok()) return status;
   if (absl::Status status = OpenAdmin(); !status.ok()) return status;
-  if (absl::Status status = Listen(); !status.ok()) return status;
+  if (absl::Status status = Listen(*client_address); !status.ok()) return status;
   forwarder_ = std::make_unique<PutForwarder>(
       &loop_, &raft_,
       [this](const PutOnce& request, PutEnd end) { Execute(request, std::move(end)); });
@@ -143,15 +162,11 @@ void KvServer::ReportStatus() {
   admin_->SetStatus(text);
 }
 
-absl::Status KvServer::Listen() {
-  sockaddr_in address;
+absl::Status KvServer::Listen(const sockaddr_in& address) {
   const std::string& text = options_.members.at(options_.id).client_address;
-  if (!SocketAddress(text, &address)) {
-    return absl::InvalidArgumentError(absl::StrCat(text, " is not of the form IP:port"));
-  }
   uv_tcp_init(&loop_, &listener_);
   listener_.data = this;
-  int status = uv_tcp_bind(&listener_, reinterpret_cast<sockaddr*>(&address), 0);
+  int status = uv_tcp_bind(&listener_, reinterpret_cast<const sockaddr*>(&address), 0);
   if (status == 0) {
     status = uv_listen(Stream(&listener_), kBacklog, [](uv_stream_t* listener, int failed) {
       if (failed == 0) static_cast<KvServer*>(listener->data)->OnConnection();

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "adapters/libraft/raft_io.h"
 #include "admin/admin_server.h"
 #include "tools/kv_demo/handover.h"
@@ -27,10 +28,11 @@ struct KvServerOptions {
   raft_id id = 0;
   std::map<raft_id, Member> members;  // The initial configuration, with this server.
   std::string directory;              // An existing directory for the log and snapshots.
-  // True if the cluster exists and this server has no data, because it was lost. Otherwise an empty
-  // directory is initialized with the configuration, and Raft would mistake it for a part of the
-  // log.
-  bool join = false;
+  // Stores `members` in an empty directory, to create a cluster. Otherwise, a server without data
+  // neither votes nor leads until a leader has sent it the configuration.
+  bool bootstrap = false;
+  // Allows a client address other than loopback. Clients are not authenticated.
+  bool allow_any_client = false;
   libraft::RaftIoOptions io;
   // Without a listen address, there is no admin server.
   admin::AdminOptions admin;
@@ -74,10 +76,11 @@ class KvServer {
     raft_buffer buffer;  // Refers to `bytes`.
   };
 
+  absl::StatusOr<sockaddr_in> ClientAddress() const;
   absl::Status OpenRaft();
   absl::Status Bootstrap();
   absl::Status OpenAdmin();
-  absl::Status Listen();
+  absl::Status Listen(const sockaddr_in& address);
   // Stops the server if its disk has failed.
   void CheckDisk();
   void Stop();

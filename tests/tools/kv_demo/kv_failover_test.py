@@ -6,6 +6,7 @@ import re
 import resource
 import runpy
 import select
+import shutil
 import signal
 import socketserver
 import subprocess
@@ -104,6 +105,54 @@ class KvFailoverTest(unittest.TestCase):
         cluster.end(2, signal.SIGKILL)
         cluster.end(3, signal.SIGKILL)
         self.assertEqual(cluster.client("status")[0], 1)
+
+    def test_client_stores_its_arguments_unchanged_or_refuses_them(self):
+        cluster, _, _ = self.start()
+        for words in (["put", "first", "two\nlines"], ["put", "first 17", "bob"],
+                      ["put", "first", "two", "words"], ["put first", "2"], ["get", "first\nx"]):
+            self.assertEqual(cluster.client(*words)[0], 1, words)
+        self.assertEqual(cluster.client("get", "first"), (0, "value 1"))
+        value = " two  words\tand \u00e4"
+        self.assertEqual(cluster.client("put", "a\tb", value)[0], 0)
+        self.assertEqual(cluster.client("get", "a\tb"), (0, f"value {value}"))
+
+    def test_client_prints_no_control_character_of_a_status(self):
+        address = self.serve(lambda _, connection: connection.sendall(b"a\x1b[2J\xc2\x9b\n b\n"))
+        output = subprocess.check_output([KV, f"--servers=1=-/{address}", "status"], timeout=60)
+        self.assertEqual(output, b"a?[2J??\n b\n")
+
+    def test_server_without_its_data_elects_no_server_that_lacks_a_put(self):
+        cluster, leader, (emptied, late) = self.start()
+        cluster.end(late, signal.SIGKILL)
+        cluster.put("order", "paid")
+        cluster.end(leader, signal.SIGKILL)
+        cluster.end(emptied, signal.SIGKILL)
+        shutil.rmtree(f"{cluster.directory}/{emptied}")
+        os.mkdir(f"{cluster.directory}/{emptied}")
+        cluster.start(emptied)
+        cluster.start(late)
+        self.assertEqual(cluster.client("--patience_seconds=5", "get", "first")[0], 1)
+        cluster.start(leader)
+        self.assertEqual(cluster.client("get", "order"), (0, "value paid"))
+        self.assertIn("has no data, so this server waits", log_of(cluster, emptied))
+
+    def test_repeated_bootstrap_keeps_the_data(self):
+        cluster, _, _ = self.start()
+        for number in (1, 2, 3):
+            cluster.end(number, signal.SIGKILL)
+        for number in (1, 2, 3):
+            cluster.start(number, "--bootstrap")
+        self.assertEqual(cluster.client("get", "first"), (0, "value 1"))
+
+    def test_client_address_outside_loopback_needs_a_flag(self):
+        with tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR")) as directory:
+            done = subprocess.run(
+                [KV, "--servers=1=127.0.0.1:1/192.0.2.1:1", "--id=1", f"--directory={directory}",
+                 "--bootstrap", "--allow_insecure_network", "serve"],
+                capture_output=True, timeout=60, check=False)
+            self.assertEqual(os.listdir(directory), [])
+        self.assertEqual(done.returncode, 1)
+        self.assertIn(b"--allow_any_client", done.stderr)
 
     def test_repeated_put_is_applied_once(self):
         cluster, leader, followers = self.start("--fast_election=direct")
