@@ -42,8 +42,8 @@ std::string RaftAddressOf(absl::string_view address);
 // the disk needs too. So each server has at most one open connect for step 1 and one for step 2,
 // and the spare servers, which raft_uv would not dial, share one for each step.
 //
-// A RaftNetwork owns one if the application makes its connections. Must be used on the thread that
-// runs the libuv loop.
+// A ServerNetwork owns one if the application makes its connections. Must be used on the thread
+// that runs the libuv loop.
 class Admission {
  public:
   // Makes `connector` use `application`. All arguments must outlive the closing of `io`.

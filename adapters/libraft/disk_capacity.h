@@ -25,7 +25,7 @@ namespace hawser::libraft {
 // bits. With small or large segments, that figure falls below the threshold, and stays there
 // because no entries are accepted any more. Such a server takes no part.
 //
-// Each RaftNetwork owns one. Not thread-safe.
+// Each ServerNetwork owns one. Not thread-safe.
 class DiskCapacity {
  public:
   // Must be called right after raft_uv has started, and has prepared its segments in `directory`.

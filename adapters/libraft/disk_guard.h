@@ -11,7 +11,7 @@
 
 #include "absl/strings/string_view.h"
 #include "adapters/libraft/libraft.h"
-#include "adapters/libraft/raft_network.h"
+#include "adapters/libraft/server_network.h"
 #include "base/log_limiter.h"
 
 namespace hawser::libraft {
@@ -26,8 +26,8 @@ namespace hawser::libraft {
 // Each raft_io owns one. Must be used on the thread that runs the libuv loop.
 class DiskGuard {
  public:
-  // `io` is the raft_io of libraft. `on_failure` must call RaftNetwork::Fail.
-  DiskGuard(raft_io* io, raft_io* disk, RaftNetwork* network,
+  // `io` is the raft_io of libraft. `on_failure` must call ServerNetwork::Fail.
+  DiskGuard(raft_io* io, raft_io* disk, ServerNetwork* network,
             std::function<void(absl::string_view why)> on_failure)
       : io_(io), disk_(disk), network_(network), on_failure_(std::move(on_failure)) {}
   DiskGuard(const DiskGuard&) = delete;
@@ -62,7 +62,7 @@ class DiskGuard {
 
   raft_io* const io_;
   raft_io* const disk_;
-  RaftNetwork* const network_;
+  ServerNetwork* const network_;
   const std::function<void(absl::string_view why)> on_failure_;
   int open_appends_ = 0;
   int term_status_ = 0;  // What SetTerm returns.

@@ -5,7 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "adapters/libraft/raft_io.h"
-#include "adapters/libraft/raft_network.h"
+#include "adapters/libraft/server_network.h"
 
 using hawser::libraft::RaftIoOptions;
 
@@ -86,7 +86,7 @@ int hawser_raft_io_set_fast_election(struct raft_io* io, const char* fast_electi
 }
 
 const char* hawser_raft_io_failure(struct raft_io* io) {
-  const hawser::libraft::RaftNetwork* const network = hawser::libraft::NetworkOf(io);
+  const hawser::libraft::ServerNetwork* const network = hawser::libraft::NetworkOf(io);
   return network->has_failed() ? network->failure().c_str() : nullptr;
 }
 

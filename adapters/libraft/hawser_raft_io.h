@@ -44,7 +44,7 @@
  * Disks. A leader of libraft 0.22 refuses entries with RAFT_NOSPACE while a majority has reserved
  * less than raft_set_capacity_threshold. Each follower applies its own threshold, from the time at
  * which it has first reached it. This needs segments of at least half the threshold, and at most
- * 21 MiB. A follower with Hawser 0.2.2 or earlier does not report a full disk to its leader.
+ * 21 MiB.
  *
  * If a write of its log, its term, its vote or its leader's snapshot fails, a server logs the
  * reason and closes its streams. Its open requests end with RAFT_LEADERSHIPLOST, and can still be

@@ -8,12 +8,12 @@
 #include "adapters/c/find_admin.h"
 #include "adapters/c/options.h"
 #include "adapters/libraft/hawser_raft_io.h"
-#include "adapters/libraft/raft_network.h"
+#include "adapters/libraft/server_network.h"
 
 namespace hawser::libraft {
 namespace {
 
-absl::Status StartAdminServer(RaftNetwork* network, absl::string_view text) {
+absl::Status StartAdminServer(ServerNetwork* network, absl::string_view text) {
   if (network->transport() == nullptr) return absl::InvalidArgumentError("call raft_init first");
   if (network->has_admin()) return absl::InvalidArgumentError("the admin server runs already");
   NodeOptions options;

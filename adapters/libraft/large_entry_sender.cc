@@ -60,7 +60,6 @@ void LargeEntrySender::OnEnded(SendRequest* request, const CallResult& result) {
   }
   Follower& follower = found->second;
   follower.request = nullptr;
-  follower.too_old = result.status == CallStatus::kUnknownEndpoint;
   if (result.status == CallStatus::kOk) {
     follower.received = follower.sent;
     follower.delay_ms = 0;
@@ -77,12 +76,8 @@ void LargeEntrySender::LogFailure(NodeId node, const Follower& follower, const C
   const auto [last_ms, first] = logged_ms_.try_emplace(node, now_ms);
   if (!first && now_ms - last_ms->second < kFailureLogIntervalMs) return;
   last_ms->second = now_ms;
-  const absl::string_view why =
-      follower.too_old
-          ? "its version of Hawser accepts no entry above message_bytes_max; upgrade it"
-          : result.text;
   Log(LogLevel::kWarning, absl::StrCat("libraft: cannot send the large entry ", follower.sent.index,
-                                       " to server ", node, ": ", why));
+                                       " to server ", node, ": ", result.text));
 }
 
 void LargeEntrySender::OnRejection(NodeId node, raft_index index) {

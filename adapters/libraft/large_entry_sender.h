@@ -19,7 +19,7 @@ namespace hawser::libraft {
 // each heartbeat until the follower has stored it. This class decides which of these appends start
 // a transfer: none while the entry is on its way or has arrived, and few after failures.
 //
-// Each RaftNetwork owns one. Must be used on the thread that runs the libuv loop.
+// Each ServerNetwork owns one. Must be used on the thread that runs the libuv loop.
 class LargeEntrySender {
  public:
   // `io` is the raft_io that was passed to raft_init. The pointers must outlive this object.
@@ -32,10 +32,6 @@ class LargeEntrySender {
   // so that the response confirms or rejects this entry.
   bool MustSend(NodeId node, const raft_append_entries& append,
                 raft_append_entries* heartbeat) const;
-
-  // Returns true if a majority of the voters has a version of Hawser without large entries, and has
-  // therefore refused an entry that `append` does not commit. This leader can commit nothing more.
-  bool MajorityRefuses(const raft_append_entries& append) const;
 
   // Sends `append`, which has one entry, to the server of `request`, and completes `request`. The
   // data must not change until the callback of `request` has run. Ends an earlier transfer.
@@ -63,7 +59,6 @@ class LargeEntrySender {
     CallId call = 0;
     EntryId sent;            // The entry of the last transfer.
     EntryId received;        // The last entry that has arrived, unless it was rejected since.
-    bool too_old = false;    // The last transfer has failed because the endpoint is unknown.
     raft_time delay_ms = 0;  // Doubles with each failure; 0 after a success.
     raft_time retry_ms = 0;  // No transfer starts before this time.
   };

@@ -21,7 +21,7 @@ namespace hawser::libraft {
 // `last_stored` shows that it has stored everything that the old leader has sent.
 // tests/adapters/libraft/leader_watch_test.cc checks these fields with the installed libraft.
 //
-// Each RaftNetwork owns one. Must be used on the thread that runs the libuv loop.
+// Each ServerNetwork owns one. Must be used on the thread that runs the libuv loop.
 class LeaderWatch {
  public:
   // `io` is the raft_io that was passed to raft_init. It must outlive this object.

@@ -15,7 +15,7 @@ namespace hawser::libraft {
 // The new leader then counts its own entry with that index as replicated, and can commit it without
 // a majority. libraft 0.22 tracks the index itself.
 //
-// Each RaftNetwork owns one. Must be used on the thread that runs the libuv loop.
+// Each ServerNetwork owns one. Must be used on the thread that runs the libuv loop.
 class MatchedLog {
  public:
   // Must be called before libraft receives `append`. Assumes that libraft accepts it: a rejection

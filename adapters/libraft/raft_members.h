@@ -29,7 +29,7 @@ struct MemberChange {
 // (committed or not) or when libraft sends a message to it. It stops being a peer when a committed
 // configuration no longer contains it.
 //
-// Each RaftNetwork owns one. Must be used on the thread that runs the libuv loop.
+// Each ServerNetwork owns one. Must be used on the thread that runs the libuv loop.
 class RaftMembers {
  public:
   // Returns the changes that make the peers match `configuration`, the current configuration of the

@@ -51,8 +51,7 @@ bool IsChange(const EntryView& entry) {
 //
 // libraft 0.15 always sends its log up to the end, and a follower relies on that: it commits all
 // that it has stored up to the commit index. After the end of an append that was cut, the follower
-// can have entries of an earlier leader. Both ends apply this limit, because the other one may be
-// an earlier version of Hawser.
+// can have entries of an earlier leader. Both ends apply this limit.
 uint64_t CommitWithin(const MessageView& append) {
   return std::min<uint64_t>(append.commit, append.index + append.entries.size());
 }

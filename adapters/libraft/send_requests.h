@@ -48,7 +48,7 @@ struct SendRequest {
 // when the adapter of the follower has passed it to libraft. Other requests are complete when
 // Hawser has released their bytes.
 //
-// Each RaftNetwork owns one. Must be used on the thread that runs the libuv loop.
+// Each ServerNetwork owns one. Must be used on the thread that runs the libuv loop.
 class SendRequests {
  public:
   // `pipelines` returns true if libraft sends appends to a node without waiting for responses. For

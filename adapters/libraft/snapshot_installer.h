@@ -23,7 +23,7 @@ namespace hawser::libraft {
 // snapshot itself, version 0.15 drops a snapshot that arrives, and version 0.22 crashes later. This
 // class therefore waits until libraft is ready.
 //
-// Each RaftNetwork owns one. Must be used on the thread that runs the libuv loop.
+// Each ServerNetwork owns one. Must be used on the thread that runs the libuv loop.
 class SnapshotInstaller {
  public:
   // `io` is the raft_io that was passed to raft_init. The pointers must outlive this object.
@@ -37,9 +37,6 @@ class SnapshotInstaller {
   // Returns a writer that receives the data of `message`, a snapshot without data. The writer owns
   // the memory of `message`, and must not outlive this object.
   std::unique_ptr<ContentWriter> MakeWriter(const raft_message& message);
-
-  // Adds `message`, a snapshot that has arrived. Calls `done` with the result.
-  void Add(OwnedRaftMessage message, ContentWriter::Done done);
 
   // Passes snapshots to `receive`, and reports those that are installed. Must be called before
   // every tick of libraft.
@@ -60,6 +57,8 @@ class SnapshotInstaller {
   };
 
   const raft& server() const { return *static_cast<const raft*>(io_->data); }
+  // Adds `message`, a snapshot that has arrived. Calls `done` with the result.
+  void Add(OwnedRaftMessage message, ContentWriter::Done done);
   // Drops the oldest waiting snapshots until another one of `bytes` bytes is within the limit.
   void MakeRoom(uint64_t bytes);
   // Returns an error if libraft could not install a snapshot with this index. libraft 0.15 would

@@ -23,7 +23,7 @@ namespace hawser::libraft {
 // time. The transfer continues then, too, because a server behind a slow network would never get a
 // complete snapshot otherwise.
 //
-// Each RaftNetwork owns one. Must be used on the thread that runs the libuv loop.
+// Each ServerNetwork owns one. Must be used on the thread that runs the libuv loop.
 class SnapshotSender {
  public:
   // `io` is the raft_io that was passed to raft_init. The pointers must outlive this object.

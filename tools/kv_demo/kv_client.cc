@@ -172,8 +172,7 @@ class PutAttempts {
       line_ = absl::StrCat("once ", id_, " ", term, " ", server.applied, " ", pair_);
     }
     Outcome outcome = AskInTerm(server.address, line_, term, survey);
-    // Earlier releases respond to an unknown request with "failed:".
-    const bool unchecked = outcome.text == "unchecked" || absl::StartsWith(outcome.text, "failed:");
+    const bool unchecked = outcome.text == "unchecked";
     if (unchecked && failure_.empty()) {
       outcome = AskInTerm(server.address, absl::StrCat("put ", pair_), term, survey);
     }

@@ -125,7 +125,7 @@ void PutForwarder::OnEnd(uint64_t number, CallStatus status, absl::string_view t
   pending.is_open = false;
   pending.call = 0;
   const bool has_id = !pending.request.put().id().empty();
-  if (has_id && (status == CallStatus::kUnknownEndpoint || status == CallStatus::kRequestError)) {
+  if (has_id && status == CallStatus::kRequestError) {
     if (!pending.failure.empty()) return GiveUp(number);
     if (!pending.repeats) return Finish(number, "unchecked");
     pending.request.mutable_put()->clear_id();

@@ -89,7 +89,7 @@ TEST_F(LargeEntryTest, ConsecutiveEntriesNearTheLimitCommit) {
   Write(leader, {24});
   Write(leader, {kLimit - 272});
   for (const PeerStatus& peer : PeersOf(leader)) {
-    EXPECT_EQ(peer.calls_done[0], 0u) << "earlier versions accept this entry only in a message";
+    EXPECT_EQ(peer.calls_done[0], 0u) << "this entry fits into a message";
   }
   Write(leader, {kLimit - 264, kLimit - 272, kLimit - 8, kLimit, kLimit + 8, 2 * kLimit, 8});
 }

@@ -61,10 +61,9 @@ class RaftIoLargeEntryTest : public ScriptedServerTest {
     };
   }
   // Sends an append with the entries 8 and 9.
-  const int* SendAppend(raft_id to = 2, raft_index commit = 9) {
+  const int* SendAppend() {
     raft_message message = Message(RAFT_IO_APPEND_ENTRIES);
-    message.server_id = to;
-    message.append_entries = {5, 7, 3, commit, entries_, 2};
+    message.append_entries = {5, 7, 3, 9, entries_, 2};
     return Send(message);
   }
   // Waits for the next message to server 2, which must be a heartbeat, and returns its index.
@@ -102,7 +101,6 @@ TEST_F(RaftIoLargeEntryTest, EntryIsSentAgainOnlyAfterTheFollowerHasRejectedIt) 
   const int* const first = SendAppend();
   ASSERT_TRUE(RunUntil([&] { return arrived_.size() == 1; }));
   EXPECT_EQ(Await(SendAppend()), 0);
-  // A follower of an earlier version would confirm whatever it has after the entry 7.
   EXPECT_EQ(NextHeartbeat(), 9u);
   EXPECT_EQ(NextHeartbeat(), 9u);
   std::move(arrived_[0])(absl::OkStatus());
@@ -132,12 +130,12 @@ TEST_F(RaftIoLargeEntryTest, TransferEndsWithTheLeadership) {
   EXPECT_FALSE(Logged("cannot send"));
 }
 
-TEST_F(RaftIoLargeEntryTest, EarlierVersionIsLoggedAndAskedAgainAfterADelay) {
+TEST_F(RaftIoLargeEntryTest, FailedTransferIsLoggedAndRepeatedAfterADelay) {
   StartWithLimit();
   Lead(kPipelineState);
   const auto calls = [this] { return peer_->Describe().peers[0].calls_received; };
   EXPECT_EQ(Await(SendAppend()), RAFT_NOCONNECTION);
-  EXPECT_TRUE(Logged("cannot send the large entry 8 to server 2: its version of Hawser"));
+  EXPECT_TRUE(Logged("cannot send the large entry 8 to server 2: "));
   RunTicks(5);
   const uint64_t calls_before = calls();
   for (int i = 0; i < 10; ++i) EXPECT_EQ(Await(SendAppend()), RAFT_NOCONNECTION);
@@ -146,33 +144,6 @@ TEST_F(RaftIoLargeEntryTest, EarlierVersionIsLoggedAndAskedAgainAfterADelay) {
   now_ms_ += 100;
   EXPECT_EQ(Await(SendAppend()), RAFT_NOCONNECTION);
   EXPECT_GT(calls(), calls_before);
-}
-
-// Heartbeats would keep a leader in place that can never commit again.
-TEST_F(RaftIoLargeEntryTest, MajorityOfAnEarlierVersionGetsNoHeartbeatsForUncommittedEntry) {
-  StartWithLimit();
-  RecordingRaft third_raft;
-  Options options;
-  options.node_id = 3;
-  options.cluster_id = "test";
-  options.link_policy = LinkPolicy::kGrpc;
-  const std::unique_ptr<Transport> third = *Transport::Create(options, &third_raft);
-  ASSERT_TRUE(third->AddPeer(1, {}).ok() && third->Start().ok());
-  Configure({address_, peer_->listen_address(), third->listen_address()});
-  ASSERT_TRUE(RunUntil([&] { return StreamTo(3).state == PeerState::kUp; }));
-  Lead(kPipelineState);
-  const auto gets_heartbeat = [this](raft_id to, raft_index commit) {
-    const uint64_t before = StreamTo(to).ledger.accepted.messages;
-    EXPECT_NE(Await(SendAppend(to, commit)), kPending);
-    return StreamTo(to).ledger.accepted.messages > before;
-  };
-  EXPECT_TRUE(gets_heartbeat(2, /*commit=*/7));
-  EXPECT_TRUE(gets_heartbeat(2, /*commit=*/7));
-  EXPECT_TRUE(gets_heartbeat(3, /*commit=*/7));
-  EXPECT_FALSE(gets_heartbeat(2, /*commit=*/7));
-  EXPECT_TRUE(gets_heartbeat(2, /*commit=*/8));
-  EXPECT_TRUE(Logged("most voters accept no entry above message_bytes_max"));
-  third->Stop(absl::ZeroDuration());
 }
 
 TEST_F(RaftIoLargeEntryTest, ClosingCancelsTheTransferWithoutAWarning) {

@@ -155,6 +155,16 @@ TEST_F(RaftIoSnapshotTest, ReceivedSnapshotIsPassedOnWhenLibraftIsNotBusy) {
   EXPECT_FALSE(Logged("not installed"));
 }
 
+TEST_F(RaftIoSnapshotTest, SnapshotInAMessageIsDropped) {
+  ViewParts parts;
+  MessageView view;
+  data_.resize(8);
+  ASSERT_TRUE(ViewOfRaftMessage(2, Snapshot(9), 0, &parts, &view).ok());
+  ASSERT_EQ(peer_->Send(1, 0, view), SendResult::kAccepted);
+  EXPECT_TRUE(RunUntil([&] { return Logged("a snapshot must be sent with SendSnapshot"); }));
+  EXPECT_TRUE(received_.empty());
+}
+
 TEST_F(RaftIoSnapshotTest, SnapshotsThatWaitForLibraftTakeHalfOfTheMemory) {
   SetBusy(true);
   for (raft_index index = 1; index <= 7; ++index) {

@@ -293,7 +293,7 @@ TEST(RaftMessagesTest, CommitIndexIsLimitedToTheLastEntryAtBothEnds) {
       MessageView view;
       ASSERT_TRUE(ViewOfRaftMessage(kSender, sent, count, &parts, &view).ok());
       EXPECT_EQ(view.commit, expected);
-      view.commit = commit;  // As earlier versions send it.
+      view.commit = commit;
       raft_message received{};
       ASSERT_TRUE(RaftMessageOfView(view, kAddress, &received).ok());
       EXPECT_EQ(received.append_entries.leader_commit, expected);

@@ -183,10 +183,10 @@ class KvFailoverTest(unittest.TestCase):
         self.assertEqual(cluster.client("get", "key"), (0, "value new"))
 
     def test_client_repeats_a_put_only_with_its_id(self):
-        # None closes the connection. Earlier releases respond to `once` with "failed:".
+        # None closes the connection.
         for responses, commands, code in (
                 ([None, b"failed no leader", b"ok 7"], [b"once"] * 3, 0),
-                ([b"unavailable", b"failed: put", b"ok 7"], [b"once", b"once", b"put"], 0),
+                ([b"unavailable", b"unchecked", b"ok 7"], [b"once", b"once", b"put"], 0),
                 ([b"unchecked", None], [b"once", b"put"], 1),
                 ([None, b"unchecked"], [b"once"] * 2, 1)):
             with self.subTest(responses):

@@ -1,4 +1,4 @@
-#include "adapters/libraft/raft_network.h"
+#include "adapters/libraft/server_network.h"
 
 #include <algorithm>
 #include <new>
@@ -21,7 +21,6 @@ constexpr uint64_t kWaitingEntryBytes = 256;
 
 constexpr char kDiskIsBehind[] = "too many entries wait for the disk (memory_bytes_max)";
 constexpr char kNoMemoryForCopy[] = "out of memory while copying entries";
-constexpr char kVotersTooOld[] = "most voters accept no entry above message_bytes_max";
 
 const char* KindOf(const raft_message& message) {
   switch (message.type) {
@@ -101,8 +100,6 @@ std::unique_ptr<char[]> MoveToCopy(std::vector<EntryView>* entries) {
 }
 
 // Returns the heartbeat with which a pipelining leader follows `message`, an append with entries.
-// A heartbeat in front of the entries would not be safe: without MatchedLog, as in earlier versions
-// of Hawser, a follower would confirm the entries of an earlier leader that it has in their place.
 raft_message HeartbeatAfter(raft_message message) {
   raft_append_entries& append = message.append_entries;
   append.prev_log_index += append.n_entries;
@@ -131,7 +128,7 @@ absl::StatusOr<std::unique_ptr<Transport>> CreateTransport(const Options& option
 
 }  // namespace
 
-RaftNetwork::RaftNetwork(raft_io* io, const RaftIoOptions& options)
+ServerNetwork::ServerNetwork(raft_io* io, const RaftIoOptions& options)
     : io_(io),
       options_(options),
       requests_([this](NodeId node) { return Pipelines(*server(), node); }),
@@ -142,9 +139,9 @@ RaftNetwork::RaftNetwork(raft_io* io, const RaftIoOptions& options)
   options_.transport.loop_mode = LoopMode::kPoll;
 }
 
-RaftNetwork::~RaftNetwork() = default;
+ServerNetwork::~ServerNetwork() = default;
 
-absl::Status RaftNetwork::Open(raft_id id, const char* address) {
+absl::Status ServerNetwork::Open(raft_id id, const char* address) {
   options_.transport.node_id = id;
   std::string& listen_address = options_.transport.listen_address;
   if (listen_address.empty()) listen_address = admission_ ? kNoListener : address;
@@ -172,7 +169,7 @@ absl::Status RaftNetwork::Open(raft_id id, const char* address) {
       callers);
 }
 
-absl::Status RaftNetwork::Start(raft_io_recv_cb receive) {
+absl::Status ServerNetwork::Start(raft_io_recv_cb receive) {
   if (options_.transport.fast_election != FastElection::kOff && !server()->pre_vote) {
     return absl::InvalidArgumentError(
         "fast_election needs pre-vote, so that a candidate cannot depose a leader that works; "
@@ -184,8 +181,8 @@ absl::Status RaftNetwork::Start(raft_io_recv_cb receive) {
   return transport_->Start();
 }
 
-void RaftNetwork::Send(raft_io_send* request, const raft_message& message,
-                       raft_io_send_cb callback) {
+void ServerNetwork::Send(raft_io_send* request, const raft_message& message,
+                         raft_io_send_cb callback) {
   SendRequest* const opened = requests_.Open(request, callback, message.server_id);
   if (transport_ == nullptr || has_failed()) {
     requests_.Finish(opened, RAFT_CANCELED);
@@ -210,7 +207,7 @@ void RaftNetwork::Send(raft_io_send* request, const raft_message& message,
   }
 }
 
-void RaftNetwork::SendAppend(SendRequest* request, const raft_message& message) {
+void ServerNetwork::SendAppend(SendRequest* request, const raft_message& message) {
   const raft_append_entries& append = message.append_entries;
   if (append.n_entries == 0) return SendSmall(request, message);
   const size_t bytes_max =
@@ -251,10 +248,8 @@ void RaftNetwork::SendAppend(SendRequest* request, const raft_message& message) 
   sent_until = append.prev_log_index + count;
 }
 
-void RaftNetwork::SendLargeEntry(SendRequest* request, const raft_message& message) {
+void ServerNetwork::SendLargeEntry(SendRequest* request, const raft_message& message) {
   const raft_append_entries& append = message.append_entries;
-  // Without heartbeats, that majority elects a leader that replaces the entry, and writes go on.
-  if (large_entry_sender_.MajorityRefuses(append)) return Refuse(request, message, kVotersTooOld);
   raft_message heartbeat = HeartbeatAfter(message);
   const bool must_send =
       large_entry_sender_.MustSend(request->node, append, &heartbeat.append_entries);
@@ -272,8 +267,8 @@ void RaftNetwork::SendLargeEntry(SendRequest* request, const raft_message& messa
   if (lender != request) requests_.Finish(request, request->status);
 }
 
-SendRequest* RaftNetwork::LenderOf(SendRequest* request, const raft_append_entries& append,
-                                   unsigned count) {
+SendRequest* ServerNetwork::LenderOf(SendRequest* request, const raft_append_entries& append,
+                                     unsigned count) {
   if (!SharesBatch(append, count)) return request;
   std::unique_ptr<char[]> copy = MoveToCopy(&parts_.entries);
   if (copy == nullptr) return nullptr;
@@ -285,7 +280,7 @@ SendRequest* RaftNetwork::LenderOf(SendRequest* request, const raft_append_entri
   return lender;
 }
 
-void RaftNetwork::SendSnapshot(SendRequest* request, const raft_message& message) {
+void ServerNetwork::SendSnapshot(SendRequest* request, const raft_message& message) {
   const LogScope log(options_.transport.node_id, &options_.transport.log_sink);
   MessageView view;
   const absl::Status shown =
@@ -302,7 +297,7 @@ void RaftNetwork::SendSnapshot(SendRequest* request, const raft_message& message
 
 // Sends a message without entries and snapshot data. Hawser copies it, so the request completes at
 // once.
-void RaftNetwork::SendSmall(SendRequest* request, const raft_message& message) {
+void ServerNetwork::SendSmall(SendRequest* request, const raft_message& message) {
   MessageView view;
   const absl::Status shown =
       ViewOfRaftMessage(options_.transport.node_id, message, 0, &parts_, &view);
@@ -313,14 +308,14 @@ void RaftNetwork::SendSmall(SendRequest* request, const raft_message& message) {
   requests_.Finish(request, 0);
 }
 
-SendResult RaftNetwork::PassHeartbeat(const raft_message& heartbeat) {
+SendResult ServerNetwork::PassHeartbeat(const raft_message& heartbeat) {
   MessageView view;
   const absl::Status shown =
       ViewOfRaftMessage(options_.transport.node_id, heartbeat, 0, &parts_, &view);
   return shown.ok() ? Pass(heartbeat, view, Hold()) : SendResult::kMalformed;
 }
 
-SendResult RaftNetwork::Pass(const raft_message& message, const MessageView& view, Hold hold) {
+SendResult ServerNetwork::Pass(const raft_message& message, const MessageView& view, Hold hold) {
   sent_ = true;
   SendResult result = transport_->Send(message.server_id, options_.group, view, hold);
   if (result == SendResult::kUnknownPeer &&
@@ -331,7 +326,8 @@ SendResult RaftNetwork::Pass(const raft_message& message, const MessageView& vie
   return result;
 }
 
-void RaftNetwork::Refuse(SendRequest* request, const raft_message& message, absl::string_view why) {
+void ServerNetwork::Refuse(SendRequest* request, const raft_message& message,
+                           absl::string_view why) {
   ++refused_;
   if (refusal_log_.ShouldLog(why)) {
     const LogScope log(options_.transport.node_id, &options_.transport.log_sink);
@@ -342,11 +338,11 @@ void RaftNetwork::Refuse(SendRequest* request, const raft_message& message, absl
   requests_.Finish(request, RAFT_NOCONNECTION);
 }
 
-std::string RaftNetwork::PeerAddress(NodeId node, const char* address) const {
+std::string ServerNetwork::PeerAddress(NodeId node, const char* address) const {
   return admission_ ? AppAddressOf(node, address) : address;
 }
 
-void RaftNetwork::AddPeer(NodeId node, const char* address) {
+void ServerNetwork::AddPeer(NodeId node, const char* address) {
   const std::vector<std::string> addresses = {PeerAddress(node, address)};
   absl::Status status = transport_->AddPeer(node, addresses);
   if (absl::IsAlreadyExists(status)) status = transport_->UpdatePeer(node, addresses);
@@ -357,7 +353,7 @@ void RaftNetwork::AddPeer(NodeId node, const char* address) {
   }
 }
 
-void RaftNetwork::BeforeTick() {
+void ServerNetwork::BeforeTick() {
   const LogScope log(options_.transport.node_id, &options_.transport.log_sink);
   UpdateMembers();
   disk_capacity_.Observe(*server());
@@ -368,7 +364,7 @@ void RaftNetwork::BeforeTick() {
   matched_log_.set_receives_snapshot(false);
 }
 
-void RaftNetwork::UpdateMembers() {
+void ServerNetwork::UpdateMembers() {
   const raft* const server = this->server();
   const bool committed = server->configuration_uncommitted_index == 0;
   for (const MemberChange& change : members_.Update(server->id, server->configuration, committed)) {
@@ -382,7 +378,7 @@ void RaftNetwork::UpdateMembers() {
   }
 }
 
-void RaftNetwork::Turn() {
+void ServerNetwork::Turn() {
   const bool started = transport_ != nullptr && receive_ != nullptr;
   received_ = false;
   polls_ = started && transport_->PollOnce();
@@ -396,14 +392,14 @@ void RaftNetwork::Turn() {
 // raft_uv 0.22 calls the callbacks of libraft's requests before and after the loop sleeps. Before
 // it sleeps, this function runs later than raft_uv. If it receives a message that completes a
 // request, the loop must therefore not sleep.
-void RaftNetwork::TurnBeforeSleep() {
+void ServerNetwork::TurnBeforeSleep() {
   Turn();
 #ifdef HAWSER_LIBRAFT_0_22
   if (received_ && transport_ != nullptr) transport_->Wake();
 #endif
 }
 
-void RaftNetwork::BeforeSleep(raft_io_tick_cb tick) {
+void ServerNetwork::BeforeSleep(raft_io_tick_cb tick) {
   if (members_.UpdateList(server()->id, server()->configuration)) {
     // libraft refuses the id 0 and equal ids.
     transport_->SetMembers(options_.group, members_.list()).IgnoreError();
@@ -413,7 +409,7 @@ void RaftNetwork::BeforeSleep(raft_io_tick_cb tick) {
   if (admission_) admission_->Advance();
 }
 
-void RaftNetwork::Fail(absl::string_view why) {
+void ServerNetwork::Fail(absl::string_view why) {
   failure_ = std::string(why);
   LogError(absl::StrCat(why, "; this server takes no part in the cluster until it is restarted"));
   if (transport_ == nullptr) return;
@@ -423,12 +419,12 @@ void RaftNetwork::Fail(absl::string_view why) {
   transport_->Wake();
 }
 
-void RaftNetwork::LogError(absl::string_view text) const {
+void ServerNetwork::LogError(absl::string_view text) const {
   const LogScope log(options_.transport.node_id, &options_.transport.log_sink);
   Log(LogLevel::kError, absl::StrCat("libraft: ", text));
 }
 
-void RaftNetwork::Stop() {
+void ServerNetwork::Stop() {
   if (transport_ == nullptr) return;
   transport_->Resign();
   large_entry_sender_.Clear();
@@ -441,12 +437,13 @@ void RaftNetwork::Stop() {
   receive_ = nullptr;
 }
 
-void RaftNetwork::Close() {
+void ServerNetwork::Close() {
   admin_.reset();
   transport_.reset();
 }
 
-bool RaftNetwork::Read(NodeId from, GroupId group, const MessageView& view, raft_message* message) {
+bool ServerNetwork::Read(NodeId from, GroupId group, const MessageView& view,
+                         raft_message* message) {
   const absl::Status status =
       view.from == from && group == options_.group
           ? RaftMessageOfView(view, members_.AddressOf(from), message)
@@ -457,8 +454,8 @@ bool RaftNetwork::Read(NodeId from, GroupId group, const MessageView& view, raft
 
 // libraft takes an append without its entries as a heartbeat. It rejects the next append, after
 // which the leader repeats the entries once for each heartbeat.
-bool RaftNetwork::ReadWithinMemory(NodeId from, GroupId group, const MessageView& view,
-                                   raft_message* message, MemoryCharge* charge) {
+bool ServerNetwork::ReadWithinMemory(NodeId from, GroupId group, const MessageView& view,
+                                     raft_message* message, MemoryCharge* charge) {
   if (view.entries.empty()) return Read(from, group, view, message);
   MessageView heartbeat = view;
   heartbeat.entries = {};
@@ -476,14 +473,14 @@ bool RaftNetwork::ReadWithinMemory(NodeId from, GroupId group, const MessageView
   return Read(from, group, heartbeat, message);
 }
 
-void RaftNetwork::LogDropped(NodeId from, absl::string_view what, absl::string_view why) {
+void ServerNetwork::LogDropped(NodeId from, absl::string_view what, absl::string_view why) {
   ++dropped_;
   if (!drop_log_.ShouldLog(why)) return;
   Log(LogLevel::kWarning, absl::StrCat("libraft: dropped ", what, " from server ", from, ": ", why,
                                        "; ", dropped_, " messages dropped so far"));
 }
 
-void RaftNetwork::OnMessage(NodeId from, GroupId group, const MessageView& view, Lease lease) {
+void ServerNetwork::OnMessage(NodeId from, GroupId group, const MessageView& view, Lease lease) {
 #ifdef HAWSER_LIBRAFT_0_22
   // A follower of libraft 0.22 sees a change of members committed only if the change begins an
   // append, and if the next change comes after that commit. Otherwise it stores the old members in
@@ -505,12 +502,14 @@ void RaftNetwork::OnMessage(NodeId from, GroupId group, const MessageView& view,
 #endif
 }
 
-void RaftNetwork::Receive(NodeId from, GroupId group, const MessageView& view) {
+void ServerNetwork::Receive(NodeId from, GroupId group, const MessageView& view) {
+  if (view.type == MessageType::kSnap) {
+    return LogDropped(from, "a message", "a snapshot must be sent with SendSnapshot");
+  }
   raft_message message;
   MemoryCharge charge;
   if (has_failed() || !ReadWithinMemory(from, group, view, &message, &charge)) return;
   received_ = true;
-  if (message.type == RAFT_IO_INSTALL_SNAPSHOT) return ReceiveSnapshotInMessage(message);
   if (message.type == RAFT_IO_APPEND_ENTRIES) return ReceiveAppend(&message, std::move(charge));
   if (message.type != RAFT_IO_APPEND_ENTRIES_RESULT) return receive_(io_, &message);
   // libraft must learn that an append was cut before it gets the result, or it waits for a timer.
@@ -522,7 +521,7 @@ void RaftNetwork::Receive(NodeId from, GroupId group, const MessageView& view) {
   leader_watch_.PassRejection(receive_, &message);
 }
 
-void RaftNetwork::ReceiveAppend(raft_message* message, MemoryCharge charge) {
+void ServerNetwork::ReceiveAppend(raft_message* message, MemoryCharge charge) {
   if (has_failed()) return FreeRaftMessage(message);
   const NodeId from = message->server_id;
   const raft_term term = message->append_entries.term;
@@ -533,7 +532,7 @@ void RaftNetwork::ReceiveAppend(raft_message* message, MemoryCharge charge) {
   leader_watch_.OnAppend(transport_.get(), from, term);
 }
 
-absl::StatusOr<CallContent> RaftNetwork::OnLargeEntry(NodeId from, absl::string_view request) {
+absl::StatusOr<CallContent> ServerNetwork::OnLargeEntry(NodeId from, absl::string_view request) {
   const MemoryCharge charge = transport_->Charge(from, options_.group, LargeEntryBytes(request));
   if (charge == nullptr) return absl::ResourceExhaustedError(kDiskIsBehind);
   const auto receive = [this, charge](raft_message* append) {
@@ -546,8 +545,8 @@ absl::StatusOr<CallContent> RaftNetwork::OnLargeEntry(NodeId from, absl::string_
   return CallContent{nullptr, *std::move(writer)};
 }
 
-std::unique_ptr<ContentWriter> RaftNetwork::OnSnapshot(NodeId from, GroupId group,
-                                                       const MessageView& view) {
+std::unique_ptr<ContentWriter> ServerNetwork::OnSnapshot(NodeId from, GroupId group,
+                                                         const MessageView& view) {
   raft_message message;
   return Read(from, group, view, &message) ? snapshot_installer_.MakeWriter(message) : nullptr;
 }
@@ -558,7 +557,7 @@ std::unique_ptr<ContentWriter> RaftNetwork::OnSnapshot(NodeId from, GroupId grou
 // before it, and a follower without the log rejects them. This function changes the index of such a
 // rejection to one that libraft ignores; libraft still learns that the follower is alive. If the
 // follower cannot install the snapshot, the callback of the snapshot reports an error.
-void RaftNetwork::AmendRejection(raft_message* message) const {
+void ServerNetwork::AmendRejection(raft_message* message) const {
   raft_append_entries_result& result = message->append_entries_result;
   if (AwaitsSnapshot(*server(), snapshot_sender_, message->server_id, result.rejected)) {
     ++result.rejected;
@@ -567,28 +566,30 @@ void RaftNetwork::AmendRejection(raft_message* message) const {
 
 // Messages whose callbacks have already reported success are not reported as lost. libraft
 // discovers the gap with its next append.
-void RaftNetwork::OnUnreachable(NodeId node, const LossReport& report) { requests_.OnOutage(node); }
+void ServerNetwork::OnUnreachable(NodeId node, const LossReport& report) {
+  requests_.OnOutage(node);
+}
 
 // Returns false while this server knows no leader, since its configuration may be outdated: a
 // server that was removed may have been added again, and may be the leader.
-bool RaftNetwork::IsRemoved(NodeId node) {
+bool ServerNetwork::IsRemoved(NodeId node) {
   raft_id leader = 0;
   const char* address = nullptr;
   raft_leader(server(), &leader, &address);
   return leader != 0 && leader != node && members_.IsRemoved(node);
 }
 
-UnknownPeerVerdict RaftNetwork::OnUnknownPeer(NodeId node,
-                                              absl::Span<const std::string> addresses) {
+UnknownPeerVerdict ServerNetwork::OnUnknownPeer(NodeId node,
+                                                absl::Span<const std::string> addresses) {
   if (!addresses.empty()) members_.Learn(node, RaftAddressOf(addresses[0]).c_str());
   return UnknownPeerVerdict::kProvisional;
 }
 
-void RaftNetwork::OnLeaderLost(const LeaderLoss& loss) { leader_watch_.OnLeaderLost(loss); }
+void ServerNetwork::OnLeaderLost(const LeaderLoss& loss) { leader_watch_.OnLeaderLost(loss); }
 
-void RaftNetwork::OnCampaign(GroupId group, uint64_t term) { leader_watch_.OnCampaign(term); }
+void ServerNetwork::OnCampaign(GroupId group, uint64_t term) { leader_watch_.OnCampaign(term); }
 
-bool RaftNetwork::OnDial(const DialRequest& request) {
+bool ServerNetwork::OnDial(const DialRequest& request) {
   return admission_ && admission_->Dial(request);
 }
 

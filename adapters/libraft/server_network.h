@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_LIBRAFT_RAFT_NETWORK_H_
-#define HAWSER_ADAPTERS_LIBRAFT_RAFT_NETWORK_H_
+#ifndef HAWSER_ADAPTERS_LIBRAFT_SERVER_NETWORK_H_
+#define HAWSER_ADAPTERS_LIBRAFT_SERVER_NETWORK_H_
 
 // The network part of a raft_io: sends and receives libraft's messages over a Transport.
 
@@ -37,13 +37,13 @@ namespace hawser::libraft {
 //
 // There is one per raft_io, which owns it. It owns the Transport from Open to Close. Must be used
 // on the thread that runs the libuv loop; callbacks of libraft run only inside Turn and Stop.
-class RaftNetwork final : public RaftHandler {
+class ServerNetwork final : public RaftHandler {
  public:
   // `io` is the raft_io that was passed to raft_init. It must outlive this object.
-  RaftNetwork(raft_io* io, const RaftIoOptions& options);
-  ~RaftNetwork() override;
-  RaftNetwork(const RaftNetwork&) = delete;
-  RaftNetwork& operator=(const RaftNetwork&) = delete;
+  ServerNetwork(raft_io* io, const RaftIoOptions& options);
+  ~ServerNetwork() override;
+  ServerNetwork(const ServerNetwork&) = delete;
+  ServerNetwork& operator=(const ServerNetwork&) = delete;
 
   // Returns the argument for raft_uv_init.
   raft_uv_transport* disk_transport() { return uv_transport_.for_disk(); }
@@ -138,8 +138,6 @@ class RaftNetwork final : public RaftHandler {
   absl::StatusOr<CallContent> OnLargeEntry(NodeId from, absl::string_view request);
   void Receive(NodeId from, GroupId group, const MessageView& view);
   void ReceiveAppend(raft_message* message, MemoryCharge charge);
-  // Takes the memory of `message`, a snapshot that an earlier release has sent as one message.
-  void ReceiveSnapshotInMessage(const raft_message& message);
   // Passes an append without entries to the transport.
   SendResult PassHeartbeat(const raft_message& heartbeat);
   // Passes `view` to the transport. If the receiver is not a peer, adds it first.
@@ -182,8 +180,8 @@ class RaftNetwork final : public RaftHandler {
 };
 
 // Returns the network of a raft_io that InitRaftIo has initialized.
-RaftNetwork* NetworkOf(raft_io* io);
+ServerNetwork* NetworkOf(raft_io* io);
 
 }  // namespace hawser::libraft
 
-#endif  // HAWSER_ADAPTERS_LIBRAFT_RAFT_NETWORK_H_
+#endif  // HAWSER_ADAPTERS_LIBRAFT_SERVER_NETWORK_H_
