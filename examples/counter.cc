@@ -14,7 +14,6 @@
 #include <mutex>
 #include <string>
 #include <thread>
-#include <utility>
 #include <vector>
 
 #include "hawser/adapters/nuraft/nuraft.h"
@@ -32,8 +31,6 @@ constexpr int kServers = 3;
 
 class Counter final : public nuraft::state_machine {
  public:
-  explicit Counter(ptr<nuraft::log_store> log) : log_(std::move(log)) {}
-
   ptr<buffer> commit(ulong index, buffer& data) override {
     data.pos(0);
     sum_ += data.get_int();
@@ -44,22 +41,12 @@ class Counter final : public nuraft::state_machine {
   ulong last_commit_index() override { return committed_; }
   int sum() const { return sum_; }
 
-  // Commits only up to an entry of the leader's own term. Over any transport, NuRaft would also
-  // commit entries of earlier terms, which a later leader can still replace.
-  uint64_t adjust_commit_index(const adjust_commit_index_params& indexes) override {
-    const uint64_t current = indexes.current_commit_index_;
-    const uint64_t expected = indexes.expected_commit_index_;
-    const uint64_t own_term = log_->term_at(log_->next_slot() - 1);
-    return expected > current && log_->term_at(expected) == own_term ? expected : current;
-  }
-
   // The example has no snapshots.
   bool apply_snapshot(nuraft::snapshot&) override { return false; }
   ptr<nuraft::snapshot> last_snapshot() override { return nullptr; }
   void create_snapshot(nuraft::snapshot&, nuraft::async_result<bool>::handler_type&) override {}
 
  private:
-  const ptr<nuraft::log_store> log_;
   std::atomic<int> sum_{0};
   std::atomic<ulong> committed_{0};
 };
@@ -138,7 +125,7 @@ struct Server {
 
 bool StartServer(int id, Server* server) {
   const ptr<nuraft::state_mgr> state = std::make_shared<State>(id);
-  server->counter = std::make_shared<Counter>(state->load_log_store());
+  server->counter = std::make_shared<Counter>();
   hawser::Options options;
   options.cluster_id = "counter";
   options.listen_address = "127.0.0.1:" + std::to_string(7100 + id);

@@ -18,12 +18,12 @@
 //
 // These are replaced by Hawser's TLS (docs/security.md):
 // - enable_ssl_ requires tls_certificate_file, tls_key_file and tls_ca_file. They take the place of
-//   server_cert_file_, server_key_file_, root_cert_file_, ssl_context_provider_server_ and
-//   ssl_context_provider_client_.
-// - skip_verification_ is ignored, and verify_sn_ is not called: a certificate must always identify
-//   its server, with a URI or through tls_identities. With verify_sn_, NuRaftMigration::Create
-//   fails unless tls_identities lists the servers. If their certificates have URIs, pass a copy of
-//   the options without verify_sn_.
+//   server_cert_file_, server_key_file_ and root_cert_file_.
+// - skip_verification_ is ignored: a certificate must always identify its server, with a URI or
+//   through tls_identities.
+// - With enable_ssl_, the callbacks verify_sn_, ssl_context_provider_server_ and
+//   ssl_context_provider_client_ are refused, because Hawser cannot make their checks. Pass a copy
+//   of the options without them if no other certificate of the CA identifies a server.
 //
 // These have no effect, and NuRaftLogUnusedOptions warns of the callbacks and objects among them:
 // - corrupted_msg_handler_. A corrupted frame closes the connection, and an entry with a wrong CRC
@@ -37,49 +37,43 @@
 #include <algorithm>
 #include <cstdint>
 #include <libnuraft/nuraft.hxx>
-#include <memory>
 #include <optional>
 #include <string>
 
 #include "absl/status/status.h"
-#include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "adapters/nuraft/internal/listening.h"
 #include "adapters/nuraft/internal/peers.h"
 #include "adapters/nuraft/internal/version.h"
 #include "base/log.h"
 #include "transport/options.h"
-#include "transport/transport.h"
 
 namespace hawser {
 
-// True if the application has left listen_address to the adapter.
-inline bool NuRaftListensAtEndpoint(const Options& options) {
-  return options.listen_address == Options().listen_address;
-}
-
-// Creates a transport on all interfaces, as NuRaft does, after listening at the endpoint has failed
-// with `error`. The name of a new pod resolves late, or still to its last address. Returns `error`
-// if the port is in use, or if `options` allows only loopback.
-inline absl::StatusOr<std::unique_ptr<Transport>> NuRaftListenEverywhere(
-    Options options, RaftHandler* handler, const absl::Status& error) {
-  options.listen_address = absl::StrCat("0.0.0.0:", NuRaftEndpoint(options.listen_address).port);
-  auto transport = Transport::Create(options, handler);
-  if (!transport.ok()) return error;
-  Log(LogLevel::kWarning, absl::StrCat(error.message(), "; listening on ", options.listen_address,
-                                       " instead; set listen_address to choose an interface"));
-  return transport;
-}
-
-// Returns InvalidArgument if `asio` requires something that `options` does not contain.
+// Returns InvalidArgument if Hawser could accept connections that the application does not want.
 inline absl::Status NuRaftCheckOptions(const Options& options,
                                        const ::nuraft::asio_service::options& asio) {
   if (asio.enable_ssl_ && !options.tls()) {
     return absl::InvalidArgumentError(
         "enable_ssl_ is set; set tls_certificate_file, tls_key_file and tls_ca_file as well");
   }
-  if (asio.custom_resolver_ && NuRaftListensAtEndpoint(options)) {
+  const bool checks_certificates =
+      asio.verify_sn_ || asio.ssl_context_provider_server_ || asio.ssl_context_provider_client_;
+  if (asio.enable_ssl_ && checks_certificates) {
+    return absl::InvalidArgumentError(
+        "verify_sn_ or an ssl_context_provider is set, which Hawser cannot call; Hawser accepts "
+        "each certificate of tls_ca_file that names a server with a URI or is in tls_identities, "
+        "so pass options without these callbacks if that check is sufficient");
+  }
+  if (!NuRaftListensAtEndpoint(options)) return absl::OkStatus();
+  if (asio.custom_resolver_) {
     return absl::InvalidArgumentError("custom_resolver_ is set; set listen_address as well");
+  }
+  // The stock transport listens on all interfaces, so an endpoint need not be one of them.
+  if (options.tls() || options.allow_insecure_network) {
+    return absl::InvalidArgumentError(
+        "with TLS or allow_insecure_network, set listen_address to the interface and the port at "
+        "which the other servers connect; 0.0.0.0:PORT is all interfaces");
   }
   return absl::OkStatus();
 }
@@ -107,14 +101,7 @@ inline void NuRaftLogUnusedOptions(const ::nuraft::asio_service::options& asio) 
   const auto warn_if = [](bool set, const char* name, const char* instead) {
     if (set) Log(LogLevel::kWarning, absl::StrCat("Hawser does not use ", name, "; ", instead));
   };
-  constexpr char kOwnFiles[] = "it uses tls_certificate_file, tls_key_file and tls_ca_file";
   constexpr char kOwnThreads[] = "it calls NuRaft on threads of its own";
-  warn_if(asio.enable_ssl_ && asio.verify_sn_, "verify_sn_",
-          "it checks the URI in each certificate, or tls_identities");
-  warn_if(asio.enable_ssl_ && asio.ssl_context_provider_server_, "ssl_context_provider_server_",
-          kOwnFiles);
-  warn_if(asio.enable_ssl_ && asio.ssl_context_provider_client_, "ssl_context_provider_client_",
-          kOwnFiles);
   warn_if(asio.corrupted_msg_handler_ != nullptr, "corrupted_msg_handler_",
           "it refuses corrupted data, and reports the reason");
   warn_if(asio.worker_start_ != nullptr, "worker_start_", kOwnThreads);

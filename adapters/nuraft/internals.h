@@ -122,6 +122,24 @@ class NuRaftInternals {
     for (const auto& [id, peer] : server_.*&Access::peers_) peer->set_matched_idx(0);
   }
 
+  // Takes the position and the size of the next append from `acknowledgement`. Unlike NuRaft, does
+  // not count its entries toward a commit.
+  void ContinueAfter(const ::nuraft::resp_msg& acknowledgement) {
+    ::nuraft::peer* const peer = FindPeer(acknowledgement.get_src());
+    if (peer == nullptr) return;
+    const std::lock_guard<std::mutex> lock(peer->get_lock());
+    peer->set_next_log_idx(acknowledgement.get_next_idx());
+    peer->set_next_batch_size_hint_in_bytes(acknowledgement.get_next_batch_size_hint_in_bytes());
+  }
+
+  // Sends the next append to `follower`, unless it is busy.
+  void SendAppend(int32_t follower) {
+    const auto& peers = server_.*&Access::peers_;
+    using ToPeer = bool (::nuraft::raft_server::*)(::nuraft::ptr<::nuraft::peer>);
+    if (peers.count(follower) == 0) return;
+    (server_.*static_cast<ToPeer>(&Access::request_append_entries))(peers.at(follower));
+  }
+
   // True if this server has begun to remove the server `id`, in any term.
   bool WasAskedToLeave(int32_t id) const {
     const ::nuraft::peer* const peer = FindPeer(id);
@@ -207,6 +225,7 @@ class NuRaftInternals {
     using raft_server::out_of_log_range_;
     using raft_server::peers_;
     using raft_server::precommit_index_;
+    using raft_server::request_append_entries;
     using raft_server::request_prevote;
     using raft_server::reset_srv_to_leave;
     using raft_server::sm_commit_paused_;

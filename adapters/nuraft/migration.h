@@ -8,7 +8,7 @@
 // with that port in both steps below, or a server cannot restart while it joins.
 //
 // Step 1: Restart one server after the other with the context below, and wait each time until it
-// has caught up. If it leads, first call yield_leadership with a voter as its successor.
+// has caught up. If it leads, first call yield_leadership.
 //
 //   options.listen_address = "127.0.0.1:8001";  // NuRaft's port is 7001.
 //   auto asio = std::make_shared<nuraft::asio_service>(asio_options, logger);
@@ -28,7 +28,7 @@
 //   asio->stop();
 //
 // Create returns an error rather than let Hawser run without the protection of asio_options: if
-// they use SSL and Hawser has no TLS, or if they use verify_sn_ and tls_identities is empty.
+// they use SSL and Hawser has no TLS, or if they have callbacks for SSL (asio_options.h).
 //
 // Step 2: Restart each server once more with the code below, which closes NuRaft's port. The
 // endpoints and Hawser's port stay the same.
@@ -57,14 +57,13 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "adapters/nuraft/asio_options.h"
-#include "adapters/nuraft/internal/compat_asio_probe.h"
 #include "adapters/nuraft/internal/listening.h"
 #include "adapters/nuraft/internal/stock_view.h"
 #include "adapters/nuraft/nuraft.h"
-#include "base/log.h"
 
 namespace hawser {
 
@@ -83,62 +82,52 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
 
   // Opens both ports. `asio_options` are the options with which `asio` was created; Hawser uses
   // them as NuRaftTransport does. All servers need the same `port_distance`. Errors are those of
-  // NuRaftTransport::Create, InvalidArgument if fast_election is set or `asio_options` has a check
-  // that Hawser cannot make, and Unavailable if NuRaft's port is used.
-  //
-  // Set listen_address, with NuRaft's port plus `port_distance`. Without it, a server that restarts
-  // while it joins gets InvalidArgument, because `state_manager` then has no endpoint for it.
-  //
-  // A server with callbacks for metadata uses Hawser only with servers that have also passed their
-  // `asio_options`. It reaches the others through NuRaft's transport, and asks them again every
-  // 10 s. Servers can therefore change to this form one after the other.
+  // NuRaftTransport::Create, InvalidArgument if fast_election is set, and Unavailable if NuRaft's
+  // port is used. The port of listen_address is NuRaft's port plus `port_distance`.
   static absl::StatusOr<std::shared_ptr<NuRaftMigration>> Create(
       Options options, const ::nuraft::ptr<::nuraft::state_mgr>& state_manager,
       ::nuraft::ptr<::nuraft::asio_service> asio,
       const ::nuraft::asio_service::options& asio_options, ::nuraft::ptr<::nuraft::logger> logger,
       int port_distance = kPortDistance) {
-    return Open(std::move(options), state_manager, std::move(asio), &asio_options,
-                std::move(logger), port_distance);
-  }
-
-  // Opens both ports without knowing the options of `asio`, and logs which of them cannot be
-  // checked. Returns InvalidArgument if `asio` uses SSL and `options` has no TLS. Hawser is used
-  // only if listen finds that `asio` sends requests in plain text and without metadata. It then
-  // calls none of the callbacks, and ignores the crc_on_ options. Otherwise, all requests stay with
-  // NuRaft's transport, and Hawser's log has the reason.
-  //
-  // To find out, listen lets `asio` send one heartbeat of term 0 to a loopback port of this
-  // process, and waits up to 2 s for it. That calls custom_resolver_ and write_req_meta_ once, and
-  // leaves an error in NuRaft's log.
-  [[deprecated("pass the asio_service::options after the asio_service")]] static absl::StatusOr<
-      std::shared_ptr<NuRaftMigration>>
-  Create(Options options, const ::nuraft::ptr<::nuraft::state_mgr>& state_manager,
-         ::nuraft::ptr<::nuraft::asio_service> asio, ::nuraft::ptr<::nuraft::logger> logger,
-         int port_distance = kPortDistance) {
-    return Open(std::move(options), state_manager, std::move(asio), /*known=*/nullptr,
-                std::move(logger), port_distance);
+    if (options.fast_election != FastElection::kOff) {
+      return absl::InvalidArgumentError(
+          "fast_election is set, but with NuRaftMigration a leader that Hawser has lost can "
+          "continue over NuRaft's transport; set it with NuRaftMigration::Finish");
+    }
+    if (absl::Status status = NuRaftCheckOptions(options, asio_options); !status.ok()) {
+      return status;
+    }
+    const absl::StatusOr<uint16_t> port = ChoosePorts(
+        state_manager.get(), asio_options.custom_resolver_ != nullptr, port_distance, &options);
+    if (!port.ok()) return port.status();
+    auto transport = OpenHawser(std::move(options), state_manager, asio_options, port_distance);
+    if (!transport.ok()) return transport.status();
+    (*transport)->migrates_ = true;  // Votes on NuRaft's transport would ignore a lease.
+    ::nuraft::ptr<::nuraft::rpc_listener> listener = asio->create_rpc_listener(*port, logger);
+    if (listener == nullptr) {
+      return absl::UnavailableError(absl::StrCat("port ", *port, " cannot be opened"));
+    }
+    return std::shared_ptr<NuRaftMigration>(
+        new NuRaftMigration(*std::move(transport), std::move(asio), std::move(listener)));
   }
 
   // The last step, when all servers have a NuRaftMigration: returns a NuRaftTransport at Hawser's
   // port of the migration, so the endpoints stay as they are. NuRaft's port stays closed, and
   // fast_election can be set. Servers can change to it one after the other, and back. There is a
-  // lease when the leader and a majority have changed. Arguments and errors are those of Create,
-  // but a server without an endpoint starts as with NuRaftTransport::Create.
+  // lease when the leader and a majority have changed. Arguments and errors are those of Create.
   static absl::StatusOr<std::shared_ptr<NuRaftTransport>> Finish(
       Options options, const ::nuraft::ptr<::nuraft::state_mgr>& state_manager,
-      ::nuraft::asio_service::options asio_options, int port_distance = kPortDistance) {
-    if (absl::Status status = Check(options, asio_options); !status.ok()) return status;
-    const bool listens_at_endpoint = NuRaftListensAtEndpoint(options);
+      const ::nuraft::asio_service::options& asio_options, int port_distance = kPortDistance) {
+    if (absl::Status status = NuRaftCheckOptions(options, asio_options); !status.ok()) {
+      return status;
+    }
     const bool own_resolver = asio_options.custom_resolver_ != nullptr;
     if (own_resolver || NuRaftOwnAddress(state_manager.get()).has_value()) {
       const auto port = ChoosePorts(state_manager.get(), own_resolver, port_distance, &options);
       if (!port.ok()) return port.status();
     }
-    asio_options.custom_resolver_ = ShiftPorts(asio_options.custom_resolver_, port_distance);
-    auto transport =
-        NuRaftTransport::Open(std::move(options), state_manager, asio_options, listens_at_endpoint);
+    auto transport = OpenHawser(std::move(options), state_manager, asio_options, port_distance);
     if (!transport.ok()) return transport.status();
-    if (absl::Status status = (*transport)->RequireMetadata(); !status.ok()) return status;
     if (absl::Status status = (*transport)->FinishMigration(); !status.ok()) return status;
     return transport;
   }
@@ -147,16 +136,9 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
   NuRaftTransport* hawser() { return hawser_.get(); }
 
   void listen(::nuraft::ptr<::nuraft::raft_server>& server) override {
-    // Requests need their guard during the probe, and if Hawser is not used after it.
-    if (!*use_hawser_) hawser_->servers_.Set(/*group=*/0, server, hawser_.get());
     listener_->listen(server);
-    if (*use_hawser_ || ProbeAsio(*server)) {
-      hawser_->listen(server);
-      *use_hawser_ = true;
-      if (server != nullptr) view_->Report(server, hawser_->transport(), hawser_.get());
-    } else {
-      hawser_->stop();  // Other servers must not connect.
-    }
+    hawser_->listen(server);
+    if (server != nullptr) view_->Report(server, hawser_->transport(), hawser_.get());
   }
   void stop() override {
     listener_->stop();
@@ -169,19 +151,16 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
   }
 
   ::nuraft::ptr<::nuraft::rpc_client> create_client(const std::string& endpoint) override {
-    return std::make_shared<Client>(hawser_, use_hawser_, view_, asio_, endpoint);
+    return std::make_shared<Client>(hawser_, view_, asio_, endpoint);
   }
 
  private:
   // Sends each request to one server with the transport that is connected.
   class Client final : public ::nuraft::rpc_client {
    public:
-    Client(std::shared_ptr<NuRaftTransport> hawser,
-           std::shared_ptr<const std::atomic<bool>> use_hawser,
-           std::shared_ptr<NuRaftStockView> view, ::nuraft::ptr<::nuraft::asio_service> asio,
-           std::string endpoint)
+    Client(std::shared_ptr<NuRaftTransport> hawser, std::shared_ptr<NuRaftStockView> view,
+           ::nuraft::ptr<::nuraft::asio_service> asio, std::string endpoint)
         : hawser_(std::move(hawser)),
-          use_hawser_(std::move(use_hawser)),
           view_(std::move(view)),
           asio_(std::move(asio)),
           endpoint_(std::move(endpoint)),
@@ -189,10 +168,14 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
 
     void send(::nuraft::ptr<::nuraft::req_msg>& request, ::nuraft::rpc_handler& when_done,
               uint64_t timeout_ms) override {
-      const bool connected = *use_hawser_ && hawser_->Connect(request->get_dst(), endpoint_);
+      const bool connected = hawser_->Connect(request->get_dst(), endpoint_);
       // A snapshot must not overtake the appends of a stream (sender.h).
       const bool stays = request->get_type() == ::nuraft::install_snapshot_request && *open_ > 0;
-      if (connected && !stays) return hawser_client_->send(request, when_done, timeout_ms);
+      // Hawser's client refuses such a request, also without a connection.
+      const bool is_refused = hawser_->servers_.ElectsLearner(/*group=*/0, *request);
+      if (is_refused || (connected && !stays)) {
+        return hawser_client_->send(request, when_done, timeout_ms);
+      }
       ::nuraft::rpc_handler guarded = hawser_->servers_.Guard(/*group=*/0, *request, when_done);
       if (const ::nuraft::ptr<::nuraft::rpc_client> client = AsioClient()) {
         ::nuraft::rpc_handler watched = view_->Watch(request->get_dst(), Count(std::move(guarded)));
@@ -200,7 +183,8 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
       }
       ::nuraft::ptr<::nuraft::resp_msg> no_response;
       auto error = std::make_shared<::nuraft::rpc_exception>(
-          absl::StrCat("the endpoint \"", endpoint_, "\" is not host:port"), request);
+          absl::StrCat("the endpoint \"", absl::CHexEscape(endpoint_), "\" is not host:port"),
+          request);
       guarded(no_response, error);
     }
     uint64_t get_id() const override { return hawser_client_->get_id(); }
@@ -227,7 +211,6 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
     }
 
     const std::shared_ptr<NuRaftTransport> hawser_;
-    const std::shared_ptr<const std::atomic<bool>> use_hawser_;
     const std::shared_ptr<NuRaftStockView> view_;
     const ::nuraft::ptr<::nuraft::asio_service> asio_;
     const std::string endpoint_;
@@ -242,66 +225,18 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
 
   NuRaftMigration(std::shared_ptr<NuRaftTransport> hawser,
                   ::nuraft::ptr<::nuraft::asio_service> asio,
-                  ::nuraft::ptr<::nuraft::rpc_listener> listener, bool use_hawser)
-      : hawser_(std::move(hawser)),
-        asio_(std::move(asio)),
-        listener_(std::move(listener)),
-        use_hawser_(std::make_shared<std::atomic<bool>>(use_hawser)) {}
+                  ::nuraft::ptr<::nuraft::rpc_listener> listener)
+      : hawser_(std::move(hawser)), asio_(std::move(asio)), listener_(std::move(listener)) {}
 
-  // Implements Create. `known` is null if the options of `asio` are unknown.
-  static absl::StatusOr<std::shared_ptr<NuRaftMigration>> Open(
+  // Opens Hawser's port, for options that ChoosePorts has completed.
+  static absl::StatusOr<std::shared_ptr<NuRaftTransport>> OpenHawser(
       Options options, const ::nuraft::ptr<::nuraft::state_mgr>& state_manager,
-      ::nuraft::ptr<::nuraft::asio_service> asio, const ::nuraft::asio_service::options* known,
-      ::nuraft::ptr<::nuraft::logger> logger, int port_distance) {
-    if (options.fast_election != FastElection::kOff) {
-      return absl::InvalidArgumentError(
-          "fast_election is set, but with NuRaftMigration a leader that Hawser has lost can "
-          "continue over NuRaft's transport; set it with NuRaftMigration::Finish");
-    }
-    ::nuraft::asio_service::options asio_options;
-    if (known != nullptr) asio_options = *known;
-    if (absl::Status status = Check(options, asio_options); !status.ok()) return status;
-    const bool listens_at_endpoint = NuRaftListensAtEndpoint(options);
-    const absl::StatusOr<uint16_t> port = ChoosePorts(
-        state_manager.get(), asio_options.custom_resolver_ != nullptr, port_distance, &options);
-    if (!port.ok()) return port.status();
-    // The probe takes any free port, because the server's might not be free again at once.
-    if (known == nullptr) {
-      asio_options.enable_ssl_ = NuRaftAsioProbe::ReportsSsl(asio.get(), 0);
-      if (absl::Status status = Check(options, asio_options); !status.ok()) return status;
-    }
-
+      ::nuraft::asio_service::options asio_options, int port_distance) {
     asio_options.custom_resolver_ = ShiftPorts(asio_options.custom_resolver_, port_distance);
-    auto transport =
-        NuRaftTransport::Open(std::move(options), state_manager, asio_options, listens_at_endpoint);
+    auto transport = NuRaftTransport::Open(std::move(options), state_manager, asio_options);
     if (!transport.ok()) return transport.status();
-    (*transport)->migrates_ = true;  // Votes on NuRaft's transport would ignore a lease.
-    if (known == nullptr) {
-      const LogScope scope = (*transport)->Scope();
-      Log(LogLevel::kWarning,
-          "NuRaftMigration::Create was called without the options of asio_service, so it cannot "
-          "check read_req_meta_, write_resp_meta_, read_resp_meta_, verify_sn_, custom_resolver_ "
-          "and the crc_on_ options, and Hawser does not use them; pass the options to Create");
-    } else if (absl::Status status = (*transport)->RequireMetadata(); !status.ok()) {
-      return status;
-    }
-    ::nuraft::ptr<::nuraft::rpc_listener> listener = asio->create_rpc_listener(*port, logger);
-    if (listener == nullptr) {
-      return absl::UnavailableError(absl::StrCat("port ", *port, " cannot be opened"));
-    }
-    return std::shared_ptr<NuRaftMigration>(new NuRaftMigration(
-        *std::move(transport), std::move(asio), std::move(listener), known != nullptr));
-  }
-
-  // Returns InvalidArgument if Hawser would accept servers that NuRaft's transport refuses.
-  static absl::Status Check(const Options& options, const ::nuraft::asio_service::options& asio) {
-    if (absl::Status status = NuRaftCheckOptions(options, asio); !status.ok()) return status;
-    if (asio.enable_ssl_ && asio.verify_sn_ && options.tls_identities.empty()) {
-      return absl::InvalidArgumentError(
-          "verify_sn_ is set, which Hawser cannot call; list the servers in tls_identities, or "
-          "pass options without verify_sn_ if the URIs in the certificates identify the servers");
-    }
-    return absl::OkStatus();
+    if (absl::Status status = (*transport)->ConfirmMetadata(); !status.ok()) return status;
+    return transport;
   }
 
   // Returns the port that is `distance` above `port`, or 0 if one of the two is not a port.
@@ -354,29 +289,9 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
     };
   }
 
-  // Returns true if Hawser can take the place of asio_, whose options are unknown. The probe calls
-  // write_req_meta_, which may need the raft_server, so it cannot be part of Create.
-  bool ProbeAsio(const ::nuraft::raft_server& server) {
-    int32_t other = server.get_id();
-    const ::nuraft::ptr<::nuraft::cluster_config> config = server.get_config();
-    for (const auto& member : config->get_servers()) {
-      if (member->get_id() != server.get_id()) other = member->get_id();
-    }
-    const absl::Status status =
-        NuRaftAsioProbe::SendsPlainRequests(asio_.get(), server.get_id(), other);
-    if (status.ok()) return true;
-    const LogScope scope = hawser_->Scope();
-    Log(LogLevel::kError,
-        absl::StrCat("Hawser is not used, and all requests stay with asio_service, because ",
-                     status.message(), "; pass its options to NuRaftMigration::Create"));
-    return false;
-  }
-
   const std::shared_ptr<NuRaftTransport> hawser_;
   const ::nuraft::ptr<::nuraft::asio_service> asio_;
   const ::nuraft::ptr<::nuraft::rpc_listener> listener_;
-  // False while Hawser could omit something that asio_ does. Shared with the Clients.
-  const std::shared_ptr<std::atomic<bool>> use_hawser_;
   const std::shared_ptr<NuRaftStockView> view_ = std::make_shared<NuRaftStockView>();
 };
 

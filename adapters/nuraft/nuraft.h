@@ -90,8 +90,7 @@ namespace hawser {
 // - If NuRaft refuses a request or throws an exception, the request ends with server_error and the
 //   text of the exception. An exception of read_resp_meta_ also ends it with its text.
 // - A request or response above message_bytes_max travels as content, behind all other messages,
-//   and later requests of its group to that server wait for it. If the other server has a release
-//   without that, the request ends with an error, and the log has a warning.
+//   and later requests of its group to that server wait for it.
 // - If the open requests have reached their share of memory_bytes_max, or a thread
 //   cannot be started, a request ends with that reason. NuRaft repeats all but forwarded requests.
 // - If a server leaves too many requests of a group without a response (open_requests.h), further
@@ -107,9 +106,6 @@ namespace hawser {
 //   may have to call add_srv twice.
 // - memory_bytes_max does not count requests of up to 1 KiB, so only calls_max limits them. This
 //   adapter sets calls_max to 65536 by default.
-// - A server with Hawser 0.2.1 or earlier allows fewer open requests, so groups whose disks hang
-//   can leave none for the others. If such a server is replaced as the leader, the writes that were
-//   forwarded to it end with FAILED.
 //
 // Threads: every method can be called on any thread. NuRaft handles appends, votes and responses on
 // the thread that polls the Transport, which saves two context switches for each. If that takes
@@ -127,41 +123,21 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
                               public std::enable_shared_from_this<NuRaftTransport>,
                               private RaftHandler {
  public:
-  // Opens the port. Uses the id of the server in `state_manager` as node_id. Set listen_address.
-  // Without it, the server's own endpoint in its stored configuration decides where it listens:
-  // - An address of the machine, a name for one, or 0.0.0.0: at the endpoint.
-  // - localhost or a loopback address, in a cluster of several servers that all have such
-  //   endpoints: at the endpoint.
-  // - A name that /etc/hosts maps to 127.0.1.1, as on Debian and Ubuntu: on all interfaces of IPv4,
-  //   with a warning.
-  // - Any other loopback endpoint, including that of a cluster's only server: at the endpoint, and
-  //   at the IPv4 addresses that the machine has at startup, with a warning.
-  // - A name that does not resolve yet, as in a new pod, or an address that the machine does not
-  //   have: on all interfaces of IPv4, with a warning.
-  // - No endpoint, after a restart while the server joins: at a random port of loopback, with an
-  //   error in the log. The server can then only dial.
-  // Addresses other than loopback are opened only with TLS or allow_insecure_network.
-  //
-  // Leaving listen_address empty has two risks:
-  //
-  // - NuRaft stores no endpoint for a joining server until it has caught up. If the server restarts
-  //   before then, it can dial others but cannot be dialed until its next restart, and two such
-  //   servers cannot reach each other.
-  // - The server may listen on all interfaces, as the stock transport does. Plain text could then
-  //   reach an untrusted network, and a proxy cannot use the same port at another address of the
-  //   machine.
+  // Opens the port. Uses the id of the server in `state_manager` as node_id. TLS and
+  // allow_insecure_network need listen_address. So does a server that restarts while it joins,
+  // because NuRaft has then stored no endpoint for it. Otherwise, the default is the server's own
+  // endpoint, which must be a loopback address.
   //
   // Connections are accepted after listen or the first request of this server, so that
   // other servers wait until NuRaft can handle their requests. `asio` can contain callbacks for
   // metadata and a resolver; asio_options.h describes its other options. Errors are those of
-  // Transport::Create, InvalidArgument if `asio` requires something that `options` does not
-  // contain, and ResourceExhausted if a thread cannot be started.
+  // Transport::Create, InvalidArgument if listen_address is missing or `asio` has a check that
+  // Hawser cannot make, and ResourceExhausted if a thread cannot be started.
   static absl::StatusOr<std::shared_ptr<NuRaftTransport>> Create(
       Options options, const ::nuraft::ptr<::nuraft::state_mgr>& state_manager,
       const ::nuraft::asio_service::options& asio = {}) {
     if (absl::Status status = NuRaftCheckOptions(options, asio); !status.ok()) return status;
-    const bool listens_at_endpoint = NuRaftListensAtEndpoint(options);
-    return Open(std::move(options), state_manager, asio, listens_at_endpoint);
+    return Open(std::move(options), state_manager, asio);
   }
 
   ~NuRaftTransport() override { Stop(); }
@@ -235,7 +211,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     if (peer == nullptr) return false;
     if (resolver_) Resolve(peer);
     peers_.Release(peer);
-    return require_metadata_ ? peers_.UsesMetadata(peer) : peers_.IsConnected(peer);
+    return peers_.IsConnected(peer);
   }
 
   // Returns a client for the server at `endpoint`. It connects when the first request is sent.
@@ -248,7 +224,8 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
  private:
   friend class NuRaftMigration;
 
-  // Exists on servers whose NuRaftMigration has the metadata callbacks of the application.
+  // Exists on servers of NuRaftMigration. With callbacks for metadata, Hawser 0.3.5 excludes a
+  // server that lacks it.
   static constexpr char kMetadataEndpoint[] = "nuraft/metadata";
   // Exists on servers that NuRaftMigration::Finish has created.
   static constexpr char kFinishedEndpoint[] = "nuraft/finished";
@@ -276,6 +253,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
       if (!executor_) return refuse(kNuRaftNoThread);
       NuRaftPeers::Peer* const peer = PeerFor(*request);
       if (peer == nullptr) return refuse("no server has this address");
+      if (owner_->servers_.ElectsLearner(group_, *request)) return refuse("only a voter can lead");
       if (!owner_->servers_.MaySend(group_, request.get())) {
         return refuse("the leader can still have its lease");
       }
@@ -349,12 +327,14 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
         large_requests_(&options_, &servers_, &own_timers_),
         slow_appends_(&servers_, &own_timers_) {}
 
-  // Implements Create. `listens_at_endpoint` is true unless the application has set listen_address.
-  // The options must have passed NuRaftCheckOptions.
+  // Implements Create. The options must have passed NuRaftCheckOptions.
   static absl::StatusOr<std::shared_ptr<NuRaftTransport>> Open(
       Options options, const ::nuraft::ptr<::nuraft::state_mgr>& state_manager,
-      const ::nuraft::asio_service::options& asio, bool listens_at_endpoint) {
+      const ::nuraft::asio_service::options& asio) {
     options = NuRaftCompleteOptions(std::move(options), state_manager.get(), asio);
+    if (NuRaftListensAtEndpoint(options)) {
+      return absl::InvalidArgumentError(absl::StrCat(kNuRaftNoEndpoint, "; set listen_address"));
+    }
     std::shared_ptr<NuRaftTransport> made(new NuRaftTransport(options, asio));
     if (!made->StartTimers() || !made->own_timers_.StartTimers() || !made->loop_.StartThreads()) {
       return absl::ResourceExhaustedError(kNuRaftNoThread);
@@ -362,12 +342,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     // This option protects frames, but does not compare the CRCs that entries have from the log.
     options.checksums = options.checksums || asio.crc_on_entire_message_;
     const LogScope scope = made->Scope();
-    auto transport = listens_at_endpoint
-                         ? NuRaftListenAtEndpoint(options, state_manager.get(), made.get())
-                         : Transport::Create(options, made.get());
-    if (listens_at_endpoint && absl::IsUnavailable(transport.status())) {
-      transport = NuRaftListenEverywhere(options, made.get(), transport.status());
-    }
+    auto transport = Transport::Create(options, made.get());
     if (!transport.ok()) return transport.status();
     NuRaftLogUnusedOptions(asio);
     made->transport_ = *std::move(transport);
@@ -385,7 +360,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     sender_.Init(transport_.get());
     large_responses_->SetTransport(transport_.get());
     absl::Status status = servers_.Init(transport_.get());
-    status.Update(servers_.Confirm(kNuRaftAppendsEndpoint, EncodeNuRaftLimits(options_)));
+    status.Update(servers_.Confirm(kNuRaftAppendsEndpoint));
     status.Update(slow_appends_.Init(transport_.get()));
     EndpointOptions endpoint;
     endpoint.provisional = true;
@@ -405,36 +380,15 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     return status;
   }
 
-  // Confirms to other servers that this one uses the metadata callbacks of its application. If
-  // there are any, stays connected only to servers that confirm the same. Must precede Start.
-  absl::Status RequireMetadata() {
-    require_metadata_ = metadata_->HasCallbacks();
-    return servers_.Confirm(kMetadataEndpoint);
-  }
+  // Confirms to other servers that this one uses the metadata callbacks of its application. Must
+  // precede Start.
+  absl::Status ConfirmMetadata() { return servers_.Confirm(kMetadataEndpoint); }
 
   // Confirms to other servers that this one gets no votes over NuRaft's transport any more. Only
   // servers that confirm the same renew its lease. Must precede Start.
   absl::Status FinishMigration() {
     finishes_ = true;
     return servers_.Confirm(kFinishedEndpoint);
-  }
-
-  // Finds out whether `node` accepts appends as messages. Earlier versions do not.
-  void AskForAppends(NodeId node) {
-    const auto done = [this, node](const CallResult& result) {
-      if (result.status == CallStatus::kOk) peers_.SetTakesAppends(node);
-    };
-    transport_->Call(node, kNuRaftAppendsEndpoint, "", absl::InfiniteFuture(), done, Lane::kUrgent);
-  }
-
-  void AskForMetadata(NodeId node) {
-    const auto done = [this, node](const CallResult& result) {
-      if (result.status == CallStatus::kOk) peers_.SetUsesMetadata(node);
-      if (result.status != CallStatus::kUnknownEndpoint) return;
-      const LogScope scope = Scope();
-      peers_.Exclude(node, "its NuRaftMigration was created without the options of asio_service");
-    };
-    transport_->Call(node, kMetadataEndpoint, "", absl::InfiniteFuture(), done);
   }
 
   void AskIfFinished(NodeId node) {
@@ -537,11 +491,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     Start();
     if (resolver_) Resolve(peer);
     const auto out = std::make_shared<NuRaftOutgoing>();
-    out->call = {peer->node,
-                 group,
-                 peers_.TakesAppends(peer),
-                 request.get(),
-                 metadata_->Write(request.get(), nullptr),
+    out->call = {peer->node, group, request.get(), metadata_->Write(request.get(), nullptr),
                  NuRaftServers::Deadline(timeout_ms)};
     out->request = request;
     out->peer = peer;
@@ -592,8 +542,6 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   void OnPeerChange(NodeId node, bool up, LinkKind /*link*/, CloseReason /*reason*/) override {
     peers_.SetConnected(node, up);
     if (!up) servers_.OnClosed(node);
-    if (up) AskForAppends(node);
-    if (up && require_metadata_) AskForMetadata(node);
     if (up && finishes_) AskIfFinished(node);
   }
   void OnLeaderLost(const LeaderLoss& loss) override { servers_.OnLeaderLost(loss); }
@@ -609,9 +557,8 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   const std::shared_ptr<const NuRaftMetadata> metadata_;
   std::unique_ptr<Transport> transport_;
   std::once_flag started_;
-  bool require_metadata_ = false;  // Does not change after Start.
-  bool migrates_ = false;          // True if NuRaftMigration::Create has created this transport.
-  bool finishes_ = false;          // True if NuRaftMigration::Finish has.
+  bool migrates_ = false;  // True if NuRaftMigration::Create has created this transport.
+  bool finishes_ = false;  // True if NuRaftMigration::Finish has.
   std::atomic<uint64_t> last_client_{0};
   const std::shared_ptr<NuRaftLargeResponses> large_responses_;
   NuRaftOwnTimers own_timers_;  // Their tasks never wait for a raft_server.

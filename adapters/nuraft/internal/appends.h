@@ -5,8 +5,7 @@
 //
 // The codec has short forms only for messages without other fields than terms, indexes and data. So
 // the data of an entry begins with what NuRaft knows about the entry, and a message has a context
-// only if NuRaft's message contains something unusual. A change of this format needs a new name for
-// kNuRaftAppendsEndpoint.
+// only if NuRaft's message contains something unusual.
 
 #include <cstddef>
 #include <cstdint>
@@ -21,21 +20,11 @@
 #include "adapters/nuraft/internal/version.h"
 #include "base/little_endian.h"
 #include "codec/message_view.h"
-#include "transport/options.h"
 
 namespace hawser {
 
-// Exists on servers that understand this format.
+// Responds at once, without data. Hawser 0.3.5 sends this format only to servers that respond.
 inline constexpr char kNuRaftAppendsEndpoint[] = "nuraft/appends";
-
-// Returns the response of kNuRaftAppendsEndpoint, from which earlier releases learn the limits.
-inline std::string EncodeNuRaftLimits(const Options& options) {
-  NuRaftWriter writer(0);
-  writer.Number(options.message_entries_max);
-  writer.Number(options.message_bytes_max);
-  writer.Number(1);  // This server understands content.h.
-  return writer.Finish("");
-}
 
 // What precedes NuRaft's bytes in the data of an entry. Its size is fixed, so that entries of equal
 // size need one length for all of them. Numbers are little-endian.

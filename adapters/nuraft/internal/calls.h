@@ -31,7 +31,6 @@ inline constexpr char kNuRaftTermEndpoint[] = "nuraft/term";
 struct NuRaftCall {
   NodeId node = 0;
   GroupId group = 0;
-  bool takes_appends = false;  // True if the node understands appends.h.
   ::nuraft::req_msg* request = nullptr;
   std::string metadata;
   absl::Time deadline;
@@ -46,9 +45,7 @@ inline bool NuRaftFitsCall(const Transport& transport, NodeId node, uint64_t byt
 // Returns true if `call` is an append that its node accepts as a MsgApp. Other calls have no limit
 // for their entries, and need fewer bytes in the worst case.
 inline bool NuRaftFitsMessage(const Transport& transport, const NuRaftCall& call) {
-  if (!call.takes_appends || call.request->get_type() != ::nuraft::append_entries_request) {
-    return false;
-  }
+  if (call.request->get_type() != ::nuraft::append_entries_request) return false;
   const size_t bytes =
       NuRaftWriter::kNumberBytesMax + call.metadata.size() + NuRaftAppend::DataBytes(*call.request);
   return static_cast<int64_t>(bytes) <=

@@ -16,12 +16,6 @@ class NuRaftMetadata {
  public:
   explicit NuRaftMetadata(const ::nuraft::asio_service_options& options) : options_(options) {}
 
-  // True if the application has a callback for metadata.
-  bool HasCallbacks() const {
-    return options_.write_req_meta_ || options_.read_req_meta_ || options_.write_resp_meta_ ||
-           options_.read_resp_meta_;
-  }
-
   // Returns the metadata to send with `response`, or with `request` if `response` is null.
   std::string Write(::nuraft::req_msg* request, ::nuraft::resp_msg* response) const {
     const auto& write = response == nullptr ? options_.write_req_meta_ : options_.write_resp_meta_;

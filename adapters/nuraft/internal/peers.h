@@ -15,7 +15,6 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/string_view.h"
 #include "adapters/nuraft/internal/occurrences.h"
 #include "adapters/nuraft/internal/version.h"  // Refuses an old NuRaft before other errors do.
 #include "base/log.h"
@@ -67,13 +66,9 @@ class NuRaftPeers {
     int resolver_rounds = 0;  // For how many rounds the resolver is not asked again.
     int users = 0;            // The number of calls of Use without a call of Release.
     bool connected = false;
-    uint64_t losses = 0;         // How often a connection has ended.
-    bool lacks_terms = false;    // True if the connected process has no kNuRaftTermEndpoint.
-    bool uses_metadata = false;  // True if the connected process has confirmed it.
-    bool has_finished = false;   // True if it has confirmed NuRaftMigration::Finish.
-    bool takes_appends = false;  // True if it has confirmed that it understands appends.h.
-    int excluded_rounds = 0;     // For how many rounds the transport refuses to connect.
-    int64_t slow_rounds = 0;     // For how many rounds pre-votes have no time limit.
+    uint64_t losses = 0;        // How often a connection has ended.
+    bool has_finished = false;  // True if the connected process has used NuRaftMigration::Finish.
+    int64_t slow_rounds = 0;    // For how many rounds pre-votes have no time limit.
     std::map<uint64_t, Request> requests;  // By number.
   };
 
@@ -157,7 +152,7 @@ class NuRaftPeers {
     }
     if (peer->address != address || peer->resolved == resolved || resolved.empty()) return;
     peer->resolved = resolved;
-    if (peer->excluded_rounds == 0) LogError(transport_->UpdatePeer(peer->node, {resolved}));
+    LogError(transport_->UpdatePeer(peer->node, {resolved}));
   }
 
   bool IsConnected(const Peer* peer) {
@@ -169,36 +164,13 @@ class NuRaftPeers {
     Peer* const peer = Find(node);
     if (peer->connected && !connected) ++peer->losses;
     peer->connected = connected;
-    peer->uses_metadata = false;
     peer->has_finished = false;
-    peer->lacks_terms = false;
-    if (!connected) peer->takes_appends = false;
   }
 
   // Returns how often a connection to `peer` has ended.
   uint64_t Losses(const Peer* peer) {
     const std::lock_guard<std::mutex> lock(mu_);
     return peer->losses;
-  }
-
-  // True if SetTakesAppends was called for the present connection.
-  bool TakesAppends(const Peer* peer) {
-    const std::lock_guard<std::mutex> lock(mu_);
-    return peer->takes_appends;
-  }
-  void SetTakesAppends(NodeId node) {
-    const std::lock_guard<std::mutex> lock(mu_);
-    Find(node)->takes_appends = true;
-  }
-
-  // True if `peer` is connected, and SetUsesMetadata was called for this connection.
-  bool UsesMetadata(const Peer* peer) {
-    const std::lock_guard<std::mutex> lock(mu_);
-    return peer->connected && peer->uses_metadata;
-  }
-  void SetUsesMetadata(NodeId node) {
-    const std::lock_guard<std::mutex> lock(mu_);
-    Find(node)->uses_metadata = true;
   }
 
   // True if `peer` is connected, and SetFinished was called for this connection.
@@ -209,30 +181,6 @@ class NuRaftPeers {
   void SetFinished(NodeId node) {
     const std::lock_guard<std::mutex> lock(mu_);
     Find(node)->has_finished = true;
-  }
-
-  // True if SetLacksTerms was called for the present connection.
-  bool LacksTerms(const Peer* peer) {
-    const std::lock_guard<std::mutex> lock(mu_);
-    return peer->lacks_terms;
-  }
-  void SetLacksTerms(Peer* peer) {
-    const std::lock_guard<std::mutex> lock(mu_);
-    peer->lacks_terms = true;
-  }
-
-  // Closes the connection to `node` without losses, and refuses new ones for kExcludedRounds.
-  void Exclude(NodeId node, absl::string_view reason) {
-    const std::lock_guard<std::mutex> lock(mu_);
-    Peer* const peer = Find(node);
-    if (peer->excluded_rounds > 0) return;
-    if (exclusions_.Count(absl::StrCat(node, " ", reason))) {
-      Log(LogLevel::kWarning, absl::StrCat("Hawser is not used with server ", node, ": ", reason));
-    }
-    peer->excluded_rounds = kExcludedRounds;
-    // Only peers of the transport can be drained.
-    if (peer->address.empty()) LogError(transport_->AddPeer(node, {}));
-    LogError(transport_->DrainPeer(node));
   }
 
   // Makes IsSlow return true for at least `milliseconds`.
@@ -274,7 +222,6 @@ class NuRaftPeers {
     for (auto& [node, peer] : peers_) {
       if (peer.resolver_rounds > 0) --peer.resolver_rounds;
       if (peer.slow_rounds > 0) --peer.slow_rounds;
-      if (peer.excluded_rounds > 0 && --peer.excluded_rounds == 0) Readmit(peer);
       if (peer.connected) continue;
       for (auto& [number, request] : peer.requests) {
         if (--request.rounds_left < 0) expired.push_back(request.call);
@@ -287,7 +234,6 @@ class NuRaftPeers {
  private:
   // How long a resolver can take before it is asked again.
   static constexpr int kResolverRounds = 2000 / kRoundMs;
-  static constexpr int kExcludedRounds = 10000 / kRoundMs;
 
   // Requires mu_.
   Peer* Find(NodeId node) { return &peers_.try_emplace(node, node).first->second; }
@@ -299,7 +245,6 @@ class NuRaftPeers {
     peer->address = address;
     peer->resolved.clear();
     peer->resolver_rounds = 0;
-    if (peer->excluded_rounds > 0) return;  // Readmit passes the address on.
     if (address.empty()) {
       LogError(transport_->RemovePeer(peer->node));
     } else if (is_new) {
@@ -307,12 +252,6 @@ class NuRaftPeers {
     } else {
       LogError(transport_->UpdatePeer(peer->node, Addresses(*peer)));
     }
-  }
-
-  // Ends the effect of Exclude. Requires mu_.
-  void Readmit(const Peer& peer) {
-    LogError(transport_->UpdatePeer(peer.node, Addresses(peer)));  // Ends the drain.
-    if (peer.address.empty()) LogError(transport_->RemovePeer(peer.node));
   }
 
   // Returns the addresses at which the transport connects to `peer`. Requires mu_.
@@ -332,7 +271,6 @@ class NuRaftPeers {
   std::map<NodeId, Peer> peers_;
   uint64_t last_request_ = 0;
   NuRaftOccurrences resolver_errors_;
-  NuRaftOccurrences exclusions_;
 };
 
 }  // namespace hawser

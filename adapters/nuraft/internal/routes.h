@@ -11,9 +11,8 @@
 // - All other requests are calls in the lane for appends.
 // - A request above the message_bytes_max of either server is content instead (sender.h).
 //
-// An append is a call as well if it has more entries than the message_entries_max of either server,
-// or if the adapter of the other server does not know MsgApp. The status then cannot show how far
-// that server is behind. The adapter asks each server for both when it connects.
+// An append is a call as well if it has more entries than the message_entries_max of either server.
+// The status then cannot show how far that server is behind.
 
 #include <cstddef>
 #include <cstdint>

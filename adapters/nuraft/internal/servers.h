@@ -22,6 +22,7 @@
 #include "adapters/nuraft/internal/forwards.h"
 #include "adapters/nuraft/internal/large_responses.h"
 #include "adapters/nuraft/internal/loop.h"
+#include "adapters/nuraft/internal/members.h"
 #include "adapters/nuraft/internal/messages.h"
 #include "adapters/nuraft/internal/metadata.h"
 #include "adapters/nuraft/internal/peers.h"
@@ -164,6 +165,7 @@ class NuRaftServers {
           OnRequest(group, caller.node, in.rest(), /*term=*/0, std::move(responder));
         },
         options));
+    options.provisional = false;  // A leader knows each server that forwards writes to it.
     status.Update(transport->RegisterEndpoint(
         kNuRaftTermEndpoint,
         [this](const Caller& caller, absl::string_view request, Lease, CallResponder responder) {
@@ -177,13 +179,12 @@ class NuRaftServers {
   }
 
   // Registers an endpoint whose existence confirms something to other servers.
-  absl::Status Confirm(absl::string_view endpoint, std::string response = "") {
+  absl::Status Confirm(absl::string_view endpoint) {
     EndpointOptions options;
     options.provisional = true;
     options.log_slow_calls = false;
-    const auto confirm = [response = std::move(response)](const Caller&, absl::string_view, Lease,
-                                                          CallResponder responder) {
-      std::move(responder).Reply(absl::string_view(response));
+    const auto confirm = [](const Caller&, absl::string_view, Lease, CallResponder responder) {
+      std::move(responder).Reply(absl::string_view());
     };
     return transport_->RegisterEndpoint(endpoint, confirm, options);
   }
@@ -256,6 +257,20 @@ class NuRaftServers {
     if (request->get_type() != ::nuraft::request_vote_request) return true;
     const std::shared_ptr<NuRaftVoter> voter = Find(group).voter;
     return voter == nullptr || voter->MayVote(request);
+  }
+  // Returns true if `request` could make a server lead that is no voter. yield_leadership can
+  // choose such a successor, which would count itself toward its quorums.
+  bool ElectsLearner(GroupId group, const ::nuraft::req_msg& request) const {
+    const bool asks_for_vote = request.get_type() == ::nuraft::request_vote_request;
+    if (!asks_for_vote && request.get_type() != ::nuraft::custom_notification_request) return false;
+    const ::nuraft::ptr<::nuraft::raft_server> server = Find(group).server;
+    if (server == nullptr) return false;
+    const auto candidate =
+        server->get_srv_config(asks_for_vote ? server->get_id() : request.get_dst());
+    if (candidate == nullptr) return false;
+    if (asks_for_vote) return candidate->is_learner();
+    // Only a leader that has just stepped down offers the leadership.
+    return !NuRaftVotes(*candidate) && server->get_leader() == -1;
   }
   bool Leads(GroupId group, uint64_t term) const {
     const ::nuraft::ptr<::nuraft::raft_server> server = Find(group).server;

@@ -20,6 +20,8 @@ namespace hawser {
 // and follows the hints of conflicts.h. NuRaft would count an old acknowledgement for the entries
 // that have its indexes now. Even as a follower, it would add a configuration to its log for a
 // joining or leaving server, and then skip its leader's entry at that index.
+// Also lets a leader commit only up to an entry of its own term.
+//
 // Each raft_server has one instance from listen to shutdown. Open requests keep neither alive.
 //
 // Threads: Guard and its handlers can be called on any thread. They take NuRaft's lock, as
@@ -50,6 +52,9 @@ class NuRaftTermGuard {
       NuRaftInternals raft(server.get());
       if (Counts(*server, raft, sent, /*failed=*/response == nullptr)) {
         if (response != nullptr) FollowHint(*server, &raft, sent, response.get());
+        if (EndsInEarlierTerm(*server, raft, sent, response)) {
+          return ContinueWithoutCommit(&raft, when_done, response);
+        }
         if (!OnlyAcknowledges(response)) return when_done(response, error);
         const Occasion occasion(server.get(), Occasion::kAcknowledgement);
         return when_done(response, error);
@@ -87,6 +92,36 @@ class NuRaftTermGuard {
            response->get_accepted() && response->get_ctx() == nullptr;
   }
 
+  // True if `response` confirms an append whose last entry is of an earlier term, and is not
+  // committed. NuRaft would commit it, although a later leader can still replace it.
+  static bool EndsInEarlierTerm(const ::nuraft::raft_server& server, const NuRaftInternals& raft,
+                                const Sent& sent, const Response& response) {
+    if (response == nullptr || sent.type != ::nuraft::append_entries_request) return false;
+    const uint64_t last = response->get_next_idx() - 1;
+    return response->get_accepted() && last > server.get_target_committed_log_idx() &&
+           raft.TermAt(last) != sent.term;
+  }
+
+  // Continues the replication after `response`, which NuRaft sees only as a sign of life. The first
+  // entry of the leader's term commits the earlier ones. NuRaft has flushed that entry, so the
+  // leader's own log counts for it even with parallel_log_appending_.
+  static void ContinueWithoutCommit(NuRaftInternals* raft, const ::nuraft::rpc_handler& when_done,
+                                    const Response& response) {
+    raft->ContinueAfter(*response);
+    Response ping = PingFor(*response);
+    ping->accept(/*next_idx=*/0);
+    Error no_error;
+    when_done(ping, no_error);
+    // A follower with a negative hint takes no entries now, and gets only heartbeats.
+    if (response->get_next_batch_size_hint_in_bytes() >= 0) raft->SendAppend(response->get_src());
+  }
+
+  // Returns a response that has only the term and the servers of `response`.
+  static Response PingFor(const ::nuraft::resp_msg& response) {
+    return std::make_shared<::nuraft::resp_msg>(response.get_term(), ::nuraft::ping_response,
+                                                response.get_src(), response.get_dst());
+  }
+
   // Returns true if NuRaft may act on the result of `sent`.
   static bool Counts(const ::nuraft::raft_server& server, const NuRaftInternals& raft,
                      const Sent& sent, bool failed) {
@@ -114,8 +149,7 @@ class NuRaftTermGuard {
       // or a winner with a larger quorum for commits would step down at its first heartbeat.
       const bool supports =
           response->get_type() == ::nuraft::pre_vote_response && response->get_accepted();
-      response = std::make_shared<::nuraft::resp_msg>(response->get_term(), ::nuraft::ping_response,
-                                                      response->get_src(), response->get_dst());
+      response = PingFor(*response);
       if (supports) response->accept(/*next_idx=*/0);
     } else {
       auto to_nobody =

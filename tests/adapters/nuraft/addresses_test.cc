@@ -7,7 +7,7 @@
 #include <string>
 
 #include "absl/strings/match.h"
-#include "hawser/adapters/nuraft/migration.h"
+#include "hawser/adapters/nuraft/nuraft.h"
 #include "tests/adapters/nuraft/fast_cluster.h"
 
 namespace hawser {
@@ -15,8 +15,6 @@ namespace {
 
 // No machine has this address, like the one that an outdated name gives.
 constexpr char kForeignEndpoint[] = "192.0.2.1:7191";
-// The lookup of a name with an empty label fails without a name server.
-constexpr char kUnknownEndpoint[] = "pod..invalid:7191";
 
 class NuRaftAddressesTest : public NuRaftFastElectionTest {
  protected:
@@ -42,23 +40,27 @@ class NuRaftAddressesTest : public NuRaftFastElectionTest {
   std::string AddressOf(int id) { return process(id).transport->transport()->listen_address(); }
 };
 
-TEST_F(NuRaftAddressesTest, ServerWhoseEndpointIsNotItsOwnYetListensOnAllInterfaces) {
-  options_.allow_insecure_network = true;
-  for (const char* const endpoint : {kForeignEndpoint, kUnknownEndpoint}) {
-    const auto created = NuRaftTransport::Create(options_, StateAt(endpoint));
-    ASSERT_TRUE(created.ok()) << created.status();
-    EXPECT_EQ("0.0.0.0:7191", (*created)->transport()->listen_address());
-    const auto finished = NuRaftMigration::Finish(options_, StateAt(endpoint), asio_);
-    ASSERT_TRUE(finished.ok()) << finished.status();
-    EXPECT_EQ("0.0.0.0:8191", (*finished)->transport()->listen_address());
-  }
-}
-
 TEST_F(NuRaftAddressesTest, ChosenListenAddressIsNotWidened) {
   options_.allow_insecure_network = true;
   options_.listen_address = kForeignEndpoint;
   EXPECT_TRUE(
       absl::IsUnavailable(NuRaftTransport::Create(options_, StateAt(kForeignEndpoint)).status()));
+}
+
+TEST_F(NuRaftAddressesTest, NodeThatIsNoMemberReachesOnlyWhatAJoiningServerNeeds) {
+  ASSERT_NO_FATAL_FAILURE(Start());
+  options_.listen_address = "127.0.0.1:7199";
+  const auto stranger = NuRaftTransport::Create(options_, NewState(9)).value();
+  ASSERT_TRUE(Until([&] { return stranger->Connect(1, AddressOf(1)); }));
+  const auto call = [&](const char* endpoint) {
+    std::promise<CallStatus> status;
+    stranger->transport()->Call(1, endpoint, "", absl::Now() + absl::Seconds(20),
+                                [&](const CallResult& result) { status.set_value(result.status); });
+    return status.get_future().get();
+  };
+  EXPECT_EQ(CallStatus::kOk, call(kNuRaftAppendsEndpoint));
+  EXPECT_EQ(CallStatus::kPermissionDenied, call(kNuRaftTermEndpoint));
+  stranger->shutdown();
 }
 
 TEST_F(NuRaftAddressesTest, WriteIsForwardedToLeaderThatHasTheAddressOfAFailedServer) {

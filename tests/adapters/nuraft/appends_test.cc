@@ -119,14 +119,11 @@ TEST(NuRaftAppendsTest, AppendOverTheLimitsOfAMessageDoesNotFit) {
   call.request = request.get();
   Options options;
   options.cluster_id = "limits";
-  options.listen_address = "127.0.0.1:0";
   options.message_entries_max = 3;
   options.message_bytes_max = 65536;
   const auto transport =
       NuRaftTransport::Create(options, std::make_shared<MemoryState>(1, 1, 7390)).value();
   const auto fits = [&] { return NuRaftFitsMessage(*transport->transport(), call); };
-  EXPECT_FALSE(fits());
-  call.takes_appends = true;
   EXPECT_TRUE(fits());
   call.metadata.resize(options.message_bytes_max);
   EXPECT_FALSE(fits());
@@ -276,55 +273,6 @@ TEST_F(NuRaftClusterTest, FollowerWithASlowDiskIsBehindAndItsTransportGoesOn) {
   third_.state->log()->disk_hangs = false;
   Commit(40);
   EXPECT_TRUE(Until([&] { return third_.machine->numbers().size() == 60; }));
-}
-
-// A transport that knows only what the first version of the adapter knew. It accepts all requests.
-class EarlierServer : private RaftHandler {
- public:
-  EarlierServer() {
-    Options options = TestOptions();
-    options.node_id = 2;
-    options.listen_address = "127.0.0.1:" + std::to_string(kPort + 2);
-    transport_ = Transport::Create(options, this).value();
-    const auto accept = [](const Caller&, absl::string_view bytes, Lease, CallResponder responder) {
-      std::string metadata;
-      const auto request = DecodeNuRaftRequest(bytes, false, &metadata);
-      const nuraft::resp_msg response(
-          request->get_term(), static_cast<nuraft::msg_type>(request->get_type() + 1), 2, 1,
-          request->get_last_log_idx() + request->log_entries().size() + 1, true);
-      std::move(responder).Reply(EncodeNuRaftResponse(response, ""));
-    };
-    EXPECT_TRUE(transport_->RegisterEndpoint("nuraft", accept).ok());
-    EXPECT_TRUE(transport_->AddPeer(1, {}).ok() && transport_->Start().ok());
-  }
-  ~EarlierServer() override { transport_->Stop(absl::ZeroDuration()); }
-
-  uint64_t received_messages(MessageType type) {
-    const CodecTally tally =
-        transport_->Describe().peers.at(0).codec_received[static_cast<int>(type)];
-    return tally.predicted + tally.missed;
-  }
-
- private:
-  void OnMessage(NodeId, GroupId, const MessageView&, Lease) override {}
-  void OnUnreachable(NodeId, const LossReport&) override {}
-
-  std::unique_ptr<Transport> transport_;
-};
-
-TEST(NuRaftEarlierServerTest, ServerThatIsReplacedByAnEarlierVersionGetsCalls) {
-  auto current = std::make_unique<Member>(2);
-  Member leader(1);
-  const auto commits = [&] {
-    return leader.raft->append_entries({BufferOf("1234")})->get_result_code() == nuraft::OK;
-  };
-  ASSERT_TRUE(Until([&] { return leader.raft->is_leader() && commits(); }));
-  current.reset();
-  EarlierServer earlier;
-  ASSERT_TRUE(Until(commits));
-  const uint64_t before = earlier.received_messages(MessageType::kApp);
-  for (int i = 0; i < 10; ++i) EXPECT_TRUE(commits());
-  EXPECT_EQ(before, earlier.received_messages(MessageType::kApp));
 }
 
 }  // namespace

@@ -260,7 +260,6 @@ TEST_F(NuRaftConflictsTest, PositionsBeyondTheRejectedOneAreIgnored) {
   ExpectRepair(/*rejections=*/3);
 }
 
-// The adapters of earlier releases pass the context on.
 TEST_F(NuRaftConflictsTest, NuRaftIgnoresAContextThatTheAdapterDoesNotKnow) {
   asio_.read_resp_meta_ = [](const nuraft::asio_service::meta_cb_params& params,
                              const std::string&) {

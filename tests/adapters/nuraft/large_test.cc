@@ -411,29 +411,5 @@ TEST_P(NuRaftSlowAppendTest, ProtectsABlockedLeaderOnlyUntilItsLeadershipExpires
   EXPECT_LE(CallsTo(2, kNuRaftSlowAppendEndpoint), 20u);
 }
 
-// A node without the endpoints for content.
-class EarlierNode : public RaftHandler {
-  void OnMessage(NodeId, GroupId, const MessageView&, Lease) override {}
-  void OnUnreachable(NodeId, const LossReport&) override {}
-};
-
-TEST_F(NuRaftLargeTest, ServerOfAnEarlierReleaseIsNamedInTheLog) {
-  Options options;
-  options.node_id = 2;
-  options.cluster_id = "groups";
-  options.listen_address = GeneratedState::Address(2);
-  EarlierNode handler;
-  const std::unique_ptr<Transport> earlier = Transport::Create(options, &handler).value();
-  ASSERT_TRUE(earlier->AddPeer(1, {}).ok() && earlier->Start().ok());
-  SetLimits({1});
-  StartNode(1);
-  for (int i = 0; i < 3; ++i) {
-    EXPECT_TRUE(Until([&] {
-      return Send(NewClient(), MakeAppend(0, 2 * kLimitBytes)).get().find("unknown_endpoint") == 0;
-    }));
-  }
-  EXPECT_EQ(1, Logged("server 2 cannot receive a request of"));
-}
-
 }  // namespace
 }  // namespace hawser

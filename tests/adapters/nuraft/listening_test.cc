@@ -1,5 +1,4 @@
-// Tests where a server listens, and what it logs about addresses. The process has a network and a
-// file /etc/hosts of its own.
+// Tests where a server listens, and what it logs about addresses. The process has its own network.
 
 #include <arpa/inet.h>
 #include <gtest/gtest.h>
@@ -25,17 +24,13 @@ PATH=$PATH:/usr/sbin:/sbin
 ip link set lo up
 ip address add 10.9.0.1/32 dev lo
 ip address add 10.8.0.1/32 dev lo
-hosts=$(mktemp)
-printf '127.0.0.1 localhost alias\n127.0.1.1 debian\n10.9.0.1 real\n' > "$hosts"
-mount --bind "$hosts" /etc/hosts
-rm "$hosts"
 )";
 
 // Must be called while the process has one thread.
 bool EnterNamespaces() {
   const uid_t user = getuid();
   const gid_t group = getgid();
-  if (unshare(CLONE_NEWUSER | CLONE_NEWNET | CLONE_NEWNS) != 0) return false;
+  if (unshare(CLONE_NEWUSER | CLONE_NEWNET) != 0) return false;
   std::ofstream("/proc/self/setgroups") << "deny";
   std::ofstream("/proc/self/uid_map") << "0 " << user << " 1";
   std::ofstream("/proc/self/gid_map") << "0 " << group << " 1";
@@ -64,6 +59,11 @@ ptr<MemoryState> State(const std::vector<std::string>& endpoints, int id = 1) {
 }
 
 ptr<MemoryState> Joiner() { return State({"10.9.0.1:7001"}, /*id=*/2); }
+
+bool AsksForAddress(const absl::Status& status) {
+  return absl::IsInvalidArgument(status) &&
+         absl::StrContains(status.message(), "set listen_address");
+}
 
 class NuRaftListeningTest : public testing::Test {
  protected:
@@ -96,20 +96,12 @@ class NuRaftListeningTest : public testing::Test {
   std::string log_;  // Guarded by mu_.
 };
 
-TEST_F(NuRaftListeningTest, ServerWithLoopbackOrWildcardEndpointIsReachable) {
-  for (const std::string host : {"debian", "alias", "tcp://localhost", "127.0.0.1", "0.0.0.0"}) {
-    for (const auto& state : {State({host + ":7001"}), State({host + ":7001", "10.9.0.2:7001"})}) {
-      const auto created = Create(state);
-      EXPECT_TRUE(IsOpen("10.9.0.1", 7001) && IsOpen("127.0.0.1", 7001)) << host;
-      const auto finished = Finish(state);
-      EXPECT_TRUE(IsOpen("10.9.0.1", 8001)) << host;
-    }
+TEST_F(NuRaftListeningTest, ServerThatMayUseTheNetworkNeedsListenAddress) {
+  for (const std::string host : {"tcp://localhost", "127.0.0.1", "0.0.0.0", "10.7.0.1"}) {
+    const ptr<MemoryState> state = State({host + ":7001"});
+    EXPECT_TRUE(AsksForAddress(NuRaftTransport::Create(options_, state).status())) << host;
+    EXPECT_TRUE(AsksForAddress(NuRaftMigration::Finish(options_, state, {}).status())) << host;
   }
-  EXPECT_TRUE(Logged("set listen_address"));
-}
-
-TEST_F(NuRaftListeningTest, NameOfTheMachineCoversLaterAddresses) {
-  EXPECT_EQ("0.0.0.0:7001", Create(State({"debian:7001"}))->transport()->listen_address());
 }
 
 TEST_F(NuRaftListeningTest, PlainTextStaysOnLoopbackUnlessAllowed) {
@@ -120,34 +112,25 @@ TEST_F(NuRaftListeningTest, PlainTextStaysOnLoopbackUnlessAllowed) {
   EXPECT_FALSE(IsOpen("10.9.0.1", 7001));
 }
 
-TEST_F(NuRaftListeningTest, EndpointThatOthersReachOpensNoOtherNetwork) {
-  for (const auto& state : {State({"real:7001"}), State({"10.9.0.1:7001"}),
-                            State({"localhost:7001", "127.0.0.1:7002"})}) {
-    const auto server = Create(state);
-    EXPECT_FALSE(IsOpen("10.8.0.1", 7001));
-  }
-}
-
-TEST_F(NuRaftListeningTest, ServersAtSeveralLoopbackAddressesShareAPort) {
-  const auto first = Create(State({"127.0.0.1:7001"}));
-  const auto second = Create(State({"127.0.0.2:7001"}));
-  EXPECT_EQ("127.0.0.2:7001", second->transport()->listen_address());
+TEST_F(NuRaftListeningTest, ListenAddressOpensNoOtherNetwork) {
+  options_.listen_address = "10.9.0.1:7001";
+  const auto server = Create(State({"0.0.0.0:7001"}));
+  EXPECT_TRUE(IsOpen("10.9.0.1", 7001));
+  EXPECT_FALSE(IsOpen("10.8.0.1", 7001));
 }
 
 TEST_F(NuRaftListeningTest, EndpointWithPortZeroIsRefused) {
+  options_.listen_address = "127.0.0.1:7001";
   for (const char* const endpoint : {"0.0.0.0:0", "127.0.0.1:0"}) {
     EXPECT_FALSE(NuRaftTransport::Create(options_, State({endpoint})).ok()) << endpoint;
   }
 }
 
-TEST_F(NuRaftListeningTest, JoinerWithoutListenAddressStartsAndLogsWhatToSet) {
-  Create(Joiner());
-  EXPECT_TRUE(Logged("set listen_address"));
-}
-
-TEST_F(NuRaftListeningTest, MigratedJoinerStartsWithAndWithoutListenAddress) {
-  Finish(Joiner());
-  EXPECT_TRUE(Logged("set listen_address"));
+TEST_F(NuRaftListeningTest, JoinerNeedsListenAddress) {
+  options_.allow_insecure_network = false;
+  EXPECT_TRUE(AsksForAddress(NuRaftTransport::Create(options_, Joiner()).status()));
+  EXPECT_TRUE(AsksForAddress(NuRaftMigration::Finish(options_, Joiner(), {}).status()));
+  options_.allow_insecure_network = true;
   options_.listen_address = "10.9.0.1:8002";
   EXPECT_EQ("10.9.0.1:8002", Finish(Joiner())->transport()->listen_address());
 }

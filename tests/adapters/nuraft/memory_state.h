@@ -48,6 +48,11 @@ class MemoryMachine final : public nuraft::state_machine {
   nuraft::ptr<nuraft::snapshot> last_snapshot() override { return nullptr; }
   void create_snapshot(nuraft::snapshot&, nuraft::async_result<bool>::handler_type&) override {}
 
+  nuraft::int64 get_next_batch_size_hint_in_bytes() override {
+    return batch_hint ? batch_hint() : 0;
+  }
+
+  std::function<int()> batch_hint;      // Must be set before the server starts.
   std::function<void()> before_commit;  // Must be set before the first write.
 
  private:

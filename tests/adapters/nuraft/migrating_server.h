@@ -32,7 +32,7 @@ inline bool Until(const std::function<bool()>& done) {
 }
 
 // The transport of a server.
-enum class Kind { kAsio, kMigration, kMigrationWithoutOptions, kFinished };
+enum class Kind { kAsio, kMigration, kFinished };
 
 // A server, which can be stopped and started with either transport.
 class Server {
@@ -64,9 +64,7 @@ class Server {
       clients = *made;
       timers = *made;
     } else if (kind != Kind::kAsio) {
-      auto made = kind == Kind::kMigration
-                      ? NuRaftMigration::Create(options, state_, asio_, asio_options, nullptr)
-                      : CreateWithoutOptions();
+      auto made = NuRaftMigration::Create(options, state_, asio_, asio_options, nullptr);
       if (!made.ok()) return made.status();
       hawser_ = (*made)->hawser();
       listener_ = *made;
@@ -117,6 +115,7 @@ class Server {
     }
     return up;
   }
+  Transport* transport() { return hawser_->transport(); }
   RaftView View() { return hawser_->transport()->Describe().raft_view; }
   void ClearView() { hawser_->transport()->SetRaftView({}); }
   std::mutex& context_lock() { return context_->ctx_lock_; }
@@ -134,13 +133,6 @@ class Server {
   nuraft::asio_service::options asio_options;
 
  private:
-  absl::StatusOr<std::shared_ptr<NuRaftMigration>> CreateWithoutOptions() {
-#pragma GCC diagnostic push
-#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
-    return NuRaftMigration::Create(options, state_, asio_, nullptr);
-#pragma GCC diagnostic pop
-  }
-
   std::mutex log_mu_;
   std::string log_;  // Guarded by log_mu_.
   const ptr<MemoryState> state_;

@@ -6,6 +6,7 @@
 
 #include <array>
 #include <atomic>
+#include <future>
 #include <memory>
 #include <string>
 #include <system_error>
@@ -84,6 +85,7 @@ class NuRaftMigrationOptionsTest : public testing::Test {
       server.asio_options.root_cert_file_ = "hawser_ca.crt";
       if (!tls) continue;
       server.options.cluster_id = "nuraft";
+      server.options.listen_address = absl::StrCat("127.0.0.1:", kPort + id + 1000);
       server.options.tls_certificate_file = server.asio_options.server_cert_file_;
       server.options.tls_key_file = server.asio_options.server_key_file_;
       server.options.tls_ca_file = server.asio_options.root_cert_file_;
@@ -101,9 +103,6 @@ class NuRaftMigrationOptionsTest : public testing::Test {
   static void ExpectRefusal(const absl::Status& status, const char* text) {
     EXPECT_EQ(absl::StatusCode::kInvalidArgument, status.code());
     EXPECT_TRUE(absl::StrContains(status.message(), text)) << status;
-  }
-  static void ExpectLogLine(Server* server, const char* text) {
-    EXPECT_TRUE(Until([&] { return absl::StrContains(server->log(), text); })) << server->log();
   }
 
   std::atomic<int> checks_{0};
@@ -163,17 +162,19 @@ TEST_F(NuRaftMigrationOptionsTest, ResponsesOverHawserAreChecked) {
   ExpectCheckedWrites();
 }
 
-TEST_F(NuRaftMigrationOptionsTest, ServerWithoutTheCallbacksInHawserIsReachedOverAsio) {
-  UseResponseSecret();
+TEST_F(NuRaftMigrationOptionsTest, QuestionsOfTheLastReleaseGetTheirResponses) {
   ASSERT_EQ(absl::OkStatus(), servers_[0].Start(Kind::kMigration));
-  ASSERT_EQ(absl::OkStatus(), servers_[1].Start(Kind::kMigrationWithoutOptions));
-  ExpectLogLine(&servers_[0], "Hawser is not used with server 2");
-  EXPECT_TRUE(Write(20));
-
-  servers_[1].Stop();
-  ASSERT_EQ(absl::OkStatus(), servers_[1].Start(Kind::kMigration));
-  EXPECT_TRUE(LeaderGetsHawserPeers(1));
-  ExpectCheckedWrites();
+  ASSERT_EQ(absl::OkStatus(), servers_[1].Start(Kind::kFinished));
+  for (const int id : {1, 2}) {
+    Server& caller = servers_[2 - id];
+    ASSERT_TRUE(Until([&] { return caller.HawserPeers() == 1; }));
+    for (const char* const endpoint : {"nuraft/appends", "nuraft/metadata"}) {
+      std::promise<CallStatus> status;
+      caller.transport()->Call(id, endpoint, "", absl::Now() + absl::Seconds(20),
+                               [&](const CallResult& result) { status.set_value(result.status); });
+      EXPECT_EQ(CallStatus::kOk, status.get_future().get()) << endpoint;
+    }
+  }
 }
 
 TEST_F(NuRaftMigrationOptionsTest, ResolverDeterminesBothPorts) {
@@ -193,7 +194,7 @@ TEST_F(NuRaftMigrationOptionsTest, ResolverDeterminesBothPorts) {
 TEST_F(NuRaftMigrationOptionsTest, SslWithoutTlsIsRefused) {
   UseSsl(/*tls=*/false);
   ExpectRefusal(servers_[0].Start(Kind::kMigration), "enable_ssl_");
-  ExpectRefusal(servers_[1].Start(Kind::kMigrationWithoutOptions), "enable_ssl_");
+  ExpectRefusal(servers_[1].Start(Kind::kFinished), "enable_ssl_");
 }
 
 TEST_F(NuRaftMigrationOptionsTest, SslWithTlsUsesHawser) {
@@ -203,13 +204,33 @@ TEST_F(NuRaftMigrationOptionsTest, SslWithTlsUsesHawser) {
   EXPECT_TRUE(Write(20));
 }
 
-TEST_F(NuRaftMigrationOptionsTest, CheckOfSubjectNamesNeedsIdentities) {
+TEST_F(NuRaftMigrationOptionsTest, CallbacksThatCheckCertificatesAreRefused) {
   UseSsl(/*tls=*/true);
-  servers_[0].asio_options.verify_sn_ = [](const std::string&) { return true; };
-  ExpectRefusal(servers_[0].Start(Kind::kMigration), "verify_sn_");
-  servers_[0].options.tls_identities = {{"2", 2}, {"3", 3}};
+  servers_[0].asio_options.verify_sn_ = [](const std::string&) { return false; };
+  servers_[1].asio_options.ssl_context_provider_server_ = [] { return nullptr; };
+  servers_[2].asio_options.ssl_context_provider_client_ = [] { return nullptr; };
+  const auto asio = std::make_shared<nuraft::asio_service>();
+  const auto state = std::make_shared<MemoryState>(1, kServers, kPort);
+  Options options = servers_[0].options;
+  // A certificate with a URI needs no entry, so this list refuses nobody.
+  options.tls_identities = {{"2", 2}, {"3", 3}};
+  for (const Server& server : servers_) {
+    const nuraft::asio_service::options& checks = server.asio_options;
+    ExpectRefusal(NuRaftTransport::Create(options, state, checks).status(), "verify_sn_");
+    ExpectRefusal(NuRaftMigration::Create(options, state, asio, checks, nullptr).status(),
+                  "verify_sn_");
+    ExpectRefusal(NuRaftMigration::Finish(options, state, checks).status(), "verify_sn_");
+  }
+}
+
+TEST_F(NuRaftMigrationOptionsTest, ErrorNamesAnEndpointWithoutItsControlCharacters) {
   ASSERT_EQ(absl::OkStatus(), servers_[0].Start(Kind::kMigration));
-  ExpectLogLine(&servers_[0], "Hawser does not use verify_sn_");
+  const auto clients = NuRaftInternals::ContextOf(servers_[0].raft().get()).rpc_cli_factory_;
+  auto request = std::make_shared<nuraft::req_msg>(0, nuraft::client_request, 0, 0, 0, 0, 0);
+  std::string text;
+  nuraft::rpc_handler done = [&](auto&, auto& error) { text = error->what(); };
+  clients->create_client("\x1b[2J")->send(request, done);
+  EXPECT_EQ("the endpoint \"\\x1b[2J\" is not host:port", text);
 }
 
 TEST_F(NuRaftMigrationOptionsTest, PortOutOfRangeIsRefused) {
@@ -221,29 +242,6 @@ TEST_F(NuRaftMigrationOptionsTest, PortOutOfRangeIsRefused) {
     const auto state = std::make_shared<MemoryState>(1, kServers, port);
     ExpectRefusal(NuRaftMigration::Create(options, state, asio, {}, nullptr).status(), "65535");
   }
-}
-
-TEST_F(NuRaftMigrationOptionsTest, WithoutOptionsPlainRequestsUseHawser) {
-  StartAll(Kind::kMigrationWithoutOptions);
-  EXPECT_TRUE(LeaderGetsHawserPeers(2));
-  EXPECT_TRUE(Write(20));
-  ExpectLogLine(&servers_[0], "cannot check read_req_meta_");
-}
-
-TEST_F(NuRaftMigrationOptionsTest, WithoutOptionsRequestsWithMetadataStayWithAsio) {
-  UseRequestSecrets();
-  StartAll(Kind::kMigrationWithoutOptions);
-  ExpectCheckedWrites();
-  EXPECT_EQ(0u, servers_[2].machine()->numbers().size());
-  ExpectLogLine(&servers_[0], "because it adds metadata to requests");
-}
-
-TEST_F(NuRaftMigrationOptionsTest, WithoutOptionsRequestsWithSslStayWithAsio) {
-  UseSsl(/*tls=*/true);
-  StartAll(Kind::kMigrationWithoutOptions);
-  EXPECT_TRUE(Write(20));
-  EXPECT_TRUE(LeaderGetsHawserPeers(0));
-  ExpectLogLine(&servers_[0], "because it uses SSL");
 }
 
 }  // namespace

@@ -167,11 +167,6 @@ TEST_F(NuRaftMigrationTest, ShutdownClosesTheStockPort) {
   EXPECT_NE(nullptr, asio->create_rpc_listener(kPort + 1, no_logger));
 }
 
-TEST(NuRaftAsioProbeTest, ReleasedSignatureReportsNoSslByDefault) {
-  nuraft::asio_service asio;
-  EXPECT_FALSE(NuRaftAsioProbe::ReportsSsl(&asio, /*port=*/0));
-}
-
 TEST_F(NuRaftMigrationTest, AllServersChangeAndChangeBackUnderLoad) {
   for (const auto& server : servers_) ASSERT_EQ(absl::OkStatus(), server->Start(Kind::kAsio));
   ASSERT_TRUE(Until([this] { return Leader() != nullptr; }));

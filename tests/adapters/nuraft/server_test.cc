@@ -197,7 +197,7 @@ TEST_F(NuRaftServerTest, MetadataTravelsWithRequestsAndResponses) {
 TEST_F(NuRaftServerTest, AppendWithMoreEntriesThanTheReceiversLimitArrives) {
   server_options_.message_entries_max = 2;
   Start({}, {});
-  // The first appends can leave before the sender knows that the receiver takes messages.
+  // The first appends can leave before the sender knows the limits of the receiver.
   for (const int entries : {0, 0, 2, 3}) EXPECT_EQ("", Append(entries)) << entries;
 }
 

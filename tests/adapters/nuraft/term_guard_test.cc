@@ -17,11 +17,13 @@ namespace hawser {
 namespace {
 
 constexpr int kNeverMs = 1000000;
+constexpr int kBatch = 10;
 
 // Has no instances.
 struct Access : nuraft::raft_server {
   using raft_server::become_leader;
   using raft_server::config_changing_;
+  using raft_server::initiate_vote;
   using raft_server::peers_;
   using raft_server::request_prevote;
   using raft_server::update_term;
@@ -38,12 +40,8 @@ class NuRaftTermGuardTest : public testing::TestWithParam<Kind> {
       server->params.heart_beat_interval_ = kNeverMs / 10;
       server->params.leadership_expiry_ = -1;
     }
-    first_.asio_options.write_req_meta_ = [](const auto&) { return "metadata"; };
+    first_.params.max_append_size_ = kBatch;
     ASSERT_EQ(absl::OkStatus(), first_.Start(GetParam()));
-    ASSERT_TRUE(Until([&] {
-      return GetParam() != Kind::kMigrationWithoutOptions ||
-             first_.log().find("Hawser is not used") != std::string::npos;
-    }));
   }
 
   void StartSecond() {
@@ -75,6 +73,22 @@ class NuRaftTermGuardTest : public testing::TestWithParam<Kind> {
     Lead();
     ASSERT_TRUE(Until([&] { return second_.raft()->get_committed_log_idx() == 1; }));
     ASSERT_TRUE(BecomesFree(2));
+  }
+
+  // Makes server 1 lead with three batches of an earlier term, which server 2 lacks.
+  void LeadWithEarlierEntries() {
+    EndTerm();
+    const ptr<nuraft::buffer> data = nuraft::buffer::alloc(sizeof(int));
+    data->put(7);
+    auto entry = std::make_shared<nuraft::log_entry>(/*term=*/1, data);
+    for (int i = 0; i < 3 * kBatch; ++i) first_.disk()->append(entry);
+    Lead();
+  }
+  bool SecondHasConfirmed(uint64_t index) {
+    return Until([&] {
+      const NuRaftInternals locked(&raft());
+      return peer(2).get_next_log_idx() == index + 1;
+    });
   }
 
   // Calls `steps` with the lock. Returns how many entries the result from server `id` then adds.
@@ -116,6 +130,7 @@ class NuRaftTermGuardTest : public testing::TestWithParam<Kind> {
     return *result;
   }
 
+  std::atomic<bool> pauses_{true};
   Server first_{1};
   Server second_{2};
 };
@@ -221,9 +236,48 @@ TEST_P(NuRaftTermGuardTest, LateResultEndsTheSnapshotOnlyOfAFormerLeader) {
   EXPECT_FALSE(keeps_snapshot());
 }
 
+TEST_P(NuRaftTermGuardTest, EarlierEntriesCommitOnlyWithAnEntryOfTheLeadersTerm) {
+  // The follower asks for a pause after its first batch.
+  second_.machine()->batch_hint = [this] {
+    return pauses_ && second_.disk()->next_slot() > 1 ? -1 : 0;
+  };
+  ASSERT_NO_FATAL_FAILURE(StartSecond());
+  LeadWithEarlierEntries();
+  ASSERT_TRUE(SecondHasConfirmed(kBatch));
+  ASSERT_TRUE(BecomesFree(2));
+  EXPECT_EQ(0u, raft().get_target_committed_log_idx());
+
+  pauses_ = false;
+  NuRaftInternals(&raft()).SendAppend(2);  // A heartbeat.
+  EXPECT_TRUE(Until([&] { return second_.machine()->numbers().size() == size_t{3} * kBatch; }));
+}
+
+TEST_P(NuRaftTermGuardTest, LeaderOffersItsLeadershipToNoLearner) {
+  ASSERT_NO_FATAL_FAILURE(LeadSecond());
+  {
+    const NuRaftInternals locked(&raft());
+    raft().get_srv_config(2)->set_learner(true);
+  }
+  raft().yield_leadership(/*immediate_yield=*/false, /*successor_id=*/2);
+  ASSERT_TRUE(Until([&] { return !raft().is_leader(); }));
+  ASSERT_TRUE(BecomesFree(2));
+  EXPECT_EQ(1u, second_.raft()->get_term());
+}
+
+TEST_P(NuRaftTermGuardTest, LearnerThatIsOfferedTheLeadershipGetsNoVote) {
+  ASSERT_NO_FATAL_FAILURE(StartSecond());
+  {
+    const NuRaftInternals locked(&raft());
+    raft().get_srv_config(1)->set_learner(true);
+    (raft().*&Access::initiate_vote)(/*force_vote=*/true);
+  }
+  ASSERT_TRUE(BecomesFree(2));
+  EXPECT_EQ(0u, second_.raft()->get_term());
+  EXPECT_FALSE(raft().is_leader());
+}
+
 INSTANTIATE_TEST_SUITE_P(Transports, NuRaftTermGuardTest,
-                         testing::Values(Kind::kFinished, Kind::kMigration,
-                                         Kind::kMigrationWithoutOptions));
+                         testing::Values(Kind::kFinished, Kind::kMigration));
 
 // The stock timers of a migration have no such guard.
 using NuRaftHeartbeatTest = NuRaftTermGuardTest;

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "hawser/adapters/c/hawser.h"  // For the version.
 #include "tests/situations/nuraft/storage.h"
 
 namespace hawser::situations {
@@ -14,7 +15,10 @@ class Machine final : public nuraft::state_machine {
  public:
   // `log` must outlive the machine.
   Machine(const CommandLine& command_line, FileLog* log)
-      : log_(log), directory_(command_line.directory), is_measured_(command_line.is_measured()) {
+      : log_(log),
+        directory_(command_line.directory),
+        is_measured_(command_line.is_measured()),
+        adapter_guards_commits_(command_line.over_hawser && HAWSER_VERSION_NUMBER >= 400) {
     Restore(directory_ / "snapshot");
     // NuRaft compacts the log before it applies a snapshot, and the process was killed in between.
     if (log_->start_index() > committed_ + 1) Restore(directory_ / "arrived");
@@ -43,9 +47,10 @@ class Machine final : public nuraft::state_machine {
   }
   ulong last_commit_index() override { return committed_; }
 
-  // NuRaft commits an entry of an earlier term as soon as a majority has it, although a later
-  // leader can still replace it (figure 8 of the paper on Raft). Members would then differ.
+  // Keeps the stock transport and Hawser 0.3.5 from committing an entry of an earlier term, which a
+  // later leader can still replace. Over this Hawser, changes nothing.
   uint64_t adjust_commit_index(const adjust_commit_index_params& indexes) override {
+    if (adapter_guards_commits_) return indexes.expected_commit_index_;
     const ulong own_term = log_->term_at(log_->next_slot() - 1);
     return log_->term_at(indexes.expected_commit_index_) == own_term
                ? indexes.expected_commit_index_
@@ -156,6 +161,7 @@ class Machine final : public nuraft::state_machine {
   FileLog* const log_;
   const Path directory_;
   const bool is_measured_;
+  const bool adapter_guards_commits_;
   std::atomic<ulong> committed_{0};
   std::mutex mu_;
   std::vector<uint64_t> history_;
