@@ -2,18 +2,19 @@
 
 #include <vector>
 
-#include "absl/strings/ascii.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
+#include "base/clean_text.h"
 #include "google/protobuf/descriptor.h"
 
 namespace hawser::bench {
 namespace {
 
-std::string PrintableText(std::string text, LineBreaks line_breaks) {
-  for (char& byte : text) {
-    if (byte == '\n' && line_breaks == LineBreaks::kKept) continue;
-    if (!absl::ascii_isprint(static_cast<unsigned char>(byte))) byte = '?';
-  }
-  return text;
+std::string PrintableText(const std::string& text, LineBreaks line_breaks) {
+  if (line_breaks == LineBreaks::kReplaced) return CleanText(text, text.size());
+  std::vector<std::string> lines = absl::StrSplit(text, '\n');
+  for (std::string& line : lines) line = CleanText(line, line.size());
+  return absl::StrJoin(lines, "\n");
 }
 
 void MakePrintable(LineBreaks line_breaks, google::protobuf::Message* message) {

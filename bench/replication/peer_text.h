@@ -11,8 +11,8 @@ namespace hawser::bench {
 
 enum class LineBreaks { kReplaced, kKept };
 
-// Parses `bytes` into `message`. In all of its strings, a question mark replaces each byte that is
-// not printable ASCII. Returns false if the bytes are invalid.
+// Parses `bytes` into `message`, and applies CleanText to all of its strings. Returns false if the
+// bytes are invalid.
 bool ParsePrintable(const std::string& bytes, LineBreaks line_breaks,
                     google::protobuf::Message* message);
 

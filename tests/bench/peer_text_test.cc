@@ -15,7 +15,7 @@ TEST(PeerTextTest, EachStringBecomesPrintable) {
   (*sent.mutable_measurement()->mutable_waited_seconds())[text] = 2;
   Response received;
   ASSERT_TRUE(ParsePrintable(sent.SerializeAsString(), LineBreaks::kReplaced, &received));
-  const char* const clean = "a?[2J???";
+  const char* const clean = "a?[2J??";
   EXPECT_EQ(received.error(), clean);
   EXPECT_EQ(received.host().os(), clean);
   EXPECT_EQ(received.measurement().workload().options(0), clean);
