@@ -18,10 +18,8 @@
 namespace hawser {
 namespace {
 
-// The names of partial files end with kUnique, in which mkostemp replaces each X. Earlier builds
-// used the name kShared for all writers of a path.
+// The names of partial files end with kUnique, in which mkostemp replaces each X.
 constexpr absl::string_view kUnique = ".partial-hawser-XXXXXX";
-constexpr absl::string_view kShared = ".partial";
 
 // Another writer can take a new file for a leftover and remove it before it is locked.
 constexpr int kAttempts = 10;
@@ -37,7 +35,6 @@ std::string DirectoryOf(const std::string& path) {
 bool IsPartialFile(absl::string_view name, absl::string_view path) {
   if (!absl::StartsWith(name, path)) return false;
   const absl::string_view rest = name.substr(path.size());
-  if (rest == kShared) return true;
   const absl::string_view fixed = kUnique.substr(0, kUnique.find('X'));
   return rest.size() >= kUnique.size() &&
          absl::StartsWith(rest.substr(rest.size() - kUnique.size()), fixed);

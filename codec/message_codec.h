@@ -71,10 +71,7 @@ class EncodedSegments {
 // What the decoder at the other end supports.
 struct DecoderAbilities {
   uint32_t groups_max = kSlotsMax;  // It keeps the state of at most so many groups.
-  bool own_types = false;           // It knows the numbers of Hawser's own types (record_fields.h).
   bool short_forms = true;          // It knows other forms than WHOLE.
-  // It knows the short forms for raft-rs, slots that change their group, and pages of slots.
-  bool extended = false;
 };
 
 // Encodes the messages of one epoch, direction and lane.

@@ -88,8 +88,7 @@ MessageEncoder::MessageEncoder(const CodecLimits& limits) : limits_(limits), ind
 
 void MessageEncoder::Reset(const DecoderAbilities& decoder) {
   decoder_ = decoder;
-  decoder_.groups_max =
-      std::min({limits_.groups_max, decoder.groups_max, decoder.extended ? kSlotsMax : kPageSlots});
+  decoder_.groups_max = std::min(limits_.groups_max, decoder.groups_max);
   messages_ = 0;
   marked_ = false;
   current_ = nullptr;
@@ -184,7 +183,7 @@ void MessageEncoder::BuildRecord(uint64_t group, const MessageView& message, uin
     char id[kVarintBytesMax];
     head_.append(id, static_cast<size_t>(WriteVarint(group, id) - id));
   }
-  AppendRecordHead(message, state, call, decoder_.own_types, decoder_.extended, &head_);
+  AppendRecordHead(message, state, call, &head_);
 
   const uint8_t tag = SealTag(
       static_cast<uint8_t>(static_cast<unsigned>(Form::kRecord) | (target.opens ? kExtra : 0) |
@@ -218,7 +217,7 @@ SlotState* MessageEncoder::OpenSlot(uint64_t group, const Target& target) {
   SlotState* const state = slots_.Open(group);
   index_.Add(group, target.slot);
   // Until the first page is full, a new slot costs little, and no group should lose its state.
-  if (decoder_.extended && slots_.size() == std::min(decoder_.groups_max, kPageSlots)) {
+  if (slots_.size() == std::min(decoder_.groups_max, kPageSlots)) {
     reuse_.Start(slots_.size(), messages_);
   }
   return state;
@@ -240,7 +239,7 @@ void MessageEncoder::Advance(uint64_t group, const MessageView& message, const T
     current_ = target.opens ? OpenSlot(group, target) : target.state;
     current_slot_ = target.slot;
     UpdateSlot(message, current_);
-    if (decoder_.extended && IsResponseWithCommit(message)) current_->commit = message.commit;
+    if (IsResponseWithCommit(message)) current_->commit = message.commit;
   }
   ++messages_;
 }
@@ -282,7 +281,7 @@ ABSL_ATTRIBUTE_NOINLINE size_t MessageEncoder::EncodeAny(uint64_t group, const M
   if (!decoder_.short_forms) return EncodeWhole(group, message, out, capacity);
   const Target target = TargetOf(group, message.type);
   ShortPlan plan;
-  if (target.state == nullptr || !PlanShort(message, *target.state, decoder_.extended, &plan)) {
+  if (target.state == nullptr || !PlanShort(message, *target.state, &plan)) {
     // EncodeOfCall() has checked that the message has the next call number.
     const bool of_call = (message.zero_fields & kCallBit) != 0;
     return EncodeRecord(group, message, of_call ? last_calls_[target.slot] + 1 : 0, target, out,
@@ -328,7 +327,7 @@ void MessageEncoder::EncodeSegments(uint64_t group, const MessageView& message, 
   const Target target = TargetOf(group, message.type);
   ShortPlan plan;
   const bool predicted = target.state != nullptr && (call == 0 || PredictsCall(target, call)) &&
-                         PlanShort(message, *target.state, decoder_.extended, &plan);
+                         PlanShort(message, *target.state, &plan);
   if (predicted) {
     head.resize(std::max(head.size(), kShortHeadBytesMax + 16));
     const size_t head_bytes = WriteShortHead(plan, target, message, &head[0]);

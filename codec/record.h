@@ -18,10 +18,9 @@
 namespace hawser {
 
 // Appends the header of `message`, from its type on, to `head`. `slot` predicts some fields; it is
-// empty if the message has no slot. `call` is the number of the message's call, or 0. `own_types`
-// and `extended` are those of DecoderAbilities.
+// empty if the message has no slot. `call` is the number of the message's call, or 0.
 void AppendRecordHead(const MessageView& message, const SlotState& slot, uint64_t call,
-                      bool own_types, bool extended, std::string* head);
+                      std::string* head);
 
 // Returns the total size of snapshot data and entry data.
 size_t RecordPayloadBytes(const MessageView& message);

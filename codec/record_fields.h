@@ -12,8 +12,7 @@ namespace record_fields {
 inline constexpr uint8_t kOfCall = 1 << 7;
 
 // Hawser's own message types have the numbers 126 and 127 on the wire: those of message_view.h plus
-// this number. Nodes that do not offer kFeatureOwnTypes know only the numbers of message_view.h,
-// which etcd may use one day.
+// this number. Recordings of version 0.1.0 have the numbers of message_view.h.
 inline constexpr uint8_t kOwnTypesShift = 102;
 
 // The mask of fields that are present.

@@ -99,11 +99,11 @@ void AddEntries(const MessageView& message, std::string* head) {
 }  // namespace
 
 void AppendRecordHead(const MessageView& message, const SlotState& slot, uint64_t call,
-                      bool own_types, bool extended, std::string* head) {
-  const bool stores_commit = extended && IsResponseWithCommit(message);
+                      std::string* head) {
+  const bool stores_commit = IsResponseWithCommit(message);
   const uint32_t mask = MaskOf(message, slot) | (stores_commit ? fields::kStoresCommit : 0);
   const auto type = static_cast<unsigned>(message.type);
-  const bool shifted = own_types && type >= kMessageTypeCount;
+  const bool shifted = type >= kMessageTypeCount;
   AddByte((shifted ? type + fields::kOwnTypesShift : type) | (call != 0 ? fields::kOfCall : 0),
           head);
   if (call != 0) AddVarint(call, head);

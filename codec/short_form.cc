@@ -125,7 +125,7 @@ bool PlanEntriesWithFields(const MessageView& message, uint64_t delta, const Ent
   return true;
 }
 
-bool PlanAppend(const MessageView& message, const SlotState& slot, bool extended, ShortPlan* plan) {
+bool PlanAppend(const MessageView& message, const SlotState& slot, ShortPlan* plan) {
   if (((message.log_term ^ message.term) | (message.index ^ slot.index)) != 0 ||
       message.context.data() != nullptr) {
     return false;
@@ -134,7 +134,7 @@ bool PlanAppend(const MessageView& message, const SlotState& slot, bool extended
   if (!run.regular) return false;
   plan->data_bytes = run.total;
   const uint64_t delta = message.commit - slot.commit - slot.last_count;
-  if (run.has_fields) return extended && PlanEntriesWithFields(message, delta, run, plan);
+  if (run.has_fields) return PlanEntriesWithFields(message, delta, run, plan);
   return PlanAppendEntries(message, delta, run, plan);
 }
 
@@ -196,23 +196,22 @@ EntryRun LookAtEntries(const MessageView& message, uint8_t entry_zeros) {
   return run;
 }
 
-bool PlanShort(const MessageView& message, const SlotState& slot, bool extended, ShortPlan* plan) {
+bool PlanShort(const MessageView& message, const SlotState& slot, ShortPlan* plan) {
   if (!SameParties(message, slot) || !NothingElse(message)) return false;
   const uint64_t index = message.index - slot.index;
   const uint64_t commit = message.commit - slot.commit;
   switch (message.type) {
     case MessageType::kApp:
-      return PlanAppend(message, slot, extended, plan);
+      return PlanAppend(message, slot, plan);
     case MessageType::kAppResp:
       if (message.commit == 0) return PlanControl(Form::kAppendResponse, {index}, message, plan);
-      return extended &&
-             PlanControl(Form::kAppendResponseWithCommit, {index, commit}, message, plan);
+      return PlanControl(Form::kAppendResponseWithCommit, {index, commit}, message, plan);
     case MessageType::kHeartbeat:
       return message.index == 0 && PlanControl(Form::kHeartbeat, {commit}, message, plan);
     case MessageType::kHeartbeatResp:
       if (message.index != 0) return false;
       if (message.commit == 0) return PlanControl(Form::kHeartbeatResponse, {}, message, plan);
-      return extended && PlanControl(Form::kHeartbeatResponseWithCommit, {commit}, message, plan);
+      return PlanControl(Form::kHeartbeatResponseWithCommit, {commit}, message, plan);
     default:
       return false;
   }

@@ -47,9 +47,8 @@ struct EntryRun {
 // Examines the entries of `message`. Regular entries have the zero_fields `entry_zeros`.
 EntryRun LookAtEntries(const MessageView& message, uint8_t entry_zeros);
 
-// Returns true and fills in `plan` if `message` fits a short form of `slot`. `extended` is that
-// of DecoderAbilities.
-bool PlanShort(const MessageView& message, const SlotState& slot, bool extended, ShortPlan* plan);
+// Returns true and fills in `plan` if `message` fits a short form of `slot`.
+bool PlanShort(const MessageView& message, const SlotState& slot, ShortPlan* plan);
 
 // Returns the size of tag and fields for each form and its flags (index: tag & 0x3f). 0 means that
 // the tag is not a short form.

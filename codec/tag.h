@@ -22,7 +22,6 @@ enum class Form : uint8_t {
   kAppendResponse = 9,
   kHeartbeat = 10,
   kHeartbeatResponse = 11,
-  // The following forms need DecoderAbilities::extended.
   kAppendResponseWithCommit = 12,
   kHeartbeatResponseWithCommit = 13,
   kOneWithFields = 14,  // An entry with unknown fields, such as the context of raft-rs.

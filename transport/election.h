@@ -67,19 +67,6 @@ struct VoterState {
   std::optional<uint64_t> since_response_ms = {};
 };
 
-// The argument of Transport::ReportLostLeader.
-struct LostLeader {
-  GroupId group = 0;
-  NodeId leader = 0;
-  uint64_t incarnation = 0;  // The process that the evidence was about.
-  uint64_t term = 0;         // The term in which `leader` has led.
-  // The last entry in the log of this voter.
-  uint64_t last_log_term = 0;
-  uint64_t last_log_index = 0;
-  // The nodes of all voters of the group, including this node and a leader that votes.
-  std::vector<NodeId> voters;
-};
-
 // An election that has followed the loss of a leader.
 struct Election {
   GroupId group = 0;

@@ -387,8 +387,6 @@ bool Transport::ConfirmLoss(const LeaderLoss& loss, const VoterState& state) {
   return impl_->node.ConfirmLoss(loss, state);
 }
 
-void Transport::ReportLostLeader(LostLeader lost) { impl_->node.ReportLostLeader(std::move(lost)); }
-
 void Transport::ReportLeader(GroupId group, NodeId leader, uint64_t term) {
   impl_->node.ReportLeader(group, leader, term);
 }

@@ -465,15 +465,6 @@ class Transport {
   // endpoint kStatusEndpoint with an empty request. admin::AdminServer uses this.
   void ShareStatus(std::string status);
 
-  // --- Deprecated ---
-
-  // Deprecated: use SetMembers, ReportLeader and ConfirmLoss. Notifies the other voters, which must
-  // be connected peers, that this voter has forgotten its leader after RaftHandler::OnEvidence. The
-  // report ends with ReportLeader, or when the evidence is taken back. Another call for the same
-  // term updates the log and the voters. Has no effect if this node is no voter or has no such
-  // evidence, or if a voter lacks the option.
-  void ReportLostLeader(LostLeader lost);
-
  private:
   struct Impl;
   explicit Transport(std::unique_ptr<Impl> impl);

@@ -276,15 +276,6 @@ int hawser_confirm_loss(hawser_node* handle, const hawser_event* loss, uint64_t 
   return forgets ? 1 : 0;
 }
 
-void hawser_report_lost_leader(hawser_node* handle, const hawser_lost_leader* lost,
-                               const uint64_t* voters, size_t count) {
-  const NodeUse node(handle);
-  if (!node.valid() || lost == nullptr || voters == nullptr) return;
-  node->transport()->ReportLostLeader({lost->group, lost->leader, lost->incarnation, lost->term,
-                                       lost->last_log_term, lost->last_log_index,
-                                       std::vector<uint64_t>(voters, voters + count)});
-}
-
 void hawser_report_leader(hawser_node* handle, uint64_t group, uint64_t leader, uint64_t term) {
   const NodeUse node(handle);
   if (node.valid()) node->transport()->ReportLeader(group, leader, term);

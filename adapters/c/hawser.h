@@ -522,16 +522,6 @@ int hawser_open_content(hawser_node* node, uint64_t id);
  * closing the pipe, which also happens if its writer dies. */
 int hawser_content_complete(hawser_node* node, uint64_t id, uint64_t bytes);
 
-/* The argument of hawser_report_lost_leader. */
-typedef struct hawser_lost_leader {
-  uint64_t group;
-  uint64_t leader;        /* The node that the evidence was about. */
-  uint64_t incarnation;   /* The process that the evidence was about. */
-  uint64_t term;          /* The term in which the node has led. */
-  uint64_t last_log_term; /* The last entry in the log of this voter. */
-  uint64_t last_log_index;
-} hawser_lost_leader;
-
 /* Checks the options against the lease of the Raft's leader, which is 0 if there is none. Returns 0
  * if fast_election is off, 1 if it is on and safe, and -1 if peer_suspect_ms is too short. */
 int hawser_check_fast_election(hawser_node* node, uint64_t lease_ms, char* error,
@@ -553,13 +543,6 @@ void hawser_report_leader(hawser_node* node, uint64_t group, uint64_t leader, ui
  * then repeated when that time has passed. Also returns 0 if `loss` is NULL or of another kind. */
 int hawser_confirm_loss(hawser_node* node, const hawser_event* loss, uint64_t last_log_term,
                         uint64_t last_log_index, uint64_t since_response_ms);
-
-/* Deprecated: use hawser_set_members, hawser_report_leader and hawser_confirm_loss. Notifies the
- * other voters, which must be connected peers, that this voter has forgotten its leader after a
- * HAWSER_EVIDENCE. `voters` are the nodes of all voters of the group. The report ends with
- * hawser_report_leader. Has no effect if `lost` or `voters` is NULL. */
-void hawser_report_lost_leader(hawser_node* node, const hawser_lost_leader* lost,
-                               const uint64_t* voters, size_t count);
 
 /* Promises that this process leads no group, and never will again. Call it after the Raft has
  * ended, and before hawser_stop: peers then get HAWSER_EVIDENCE_STOPPED. */

@@ -63,12 +63,9 @@ void Elections::OnReport(NodeId from, const VoterReport& report) {
   Vacancy& vacancy = found->second;
   // Another node would never get the withdrawal of a response.
   if (!absl::c_linear_search(vacancy.succession.lost().voters, from)) return;
-  const int64_t until_ns = ValidUntilNs(from);
-  const bool is_first = vacancy.succession.OnReport(from, report, now_ns(), until_ns);
-  const bool asks = until_ns == kNever ? report.asks : is_first;
-  if (asks && !report.withdrawn && report.term == vacancy.succession.lost().term) {
+  vacancy.succession.OnReport(from, report);
+  if (report.asks && !report.withdrawn && report.term == vacancy.succession.lost().term) {
     Enqueue(vacancy, from);
-    StartRepeating(&vacancy);
   }
   Schedule(&vacancy, now_ns());
 }
@@ -93,19 +90,9 @@ void Elections::ConfirmLoss(const LeaderLoss& loss, const VoterState& state) {
     return WakeForVoter();
   }
   const absl::Span<const NodeId> voters = turn_->members().VotersOf(loss.group);
-  LostLeader lost = {loss.group,
-                     loss.leader,
-                     absence->finding.incarnation,
-                     loss.term,
-                     state.last_log_term,
-                     state.last_log_index,
-                     std::vector<NodeId>(voters.begin(), voters.end())};
+  LostLeader lost = {loss.group,          loss.leader,          loss.term,
+                     state.last_log_term, state.last_log_index, {voters.begin(), voters.end()}};
   Open(std::move(lost), std::move(absence));
-}
-
-void Elections::ReportLostLeader(LostLeader lost) {
-  std::shared_ptr<Absence> absence = voter_.AbsenceOf(lost.leader, lost.incarnation);
-  if (absence != nullptr) Open(std::move(lost), std::move(absence));
 }
 
 void Elections::ReportLeader(GroupId group, NodeId leader, uint64_t term) {
@@ -169,7 +156,6 @@ void Elections::Open(LostLeader lost, std::shared_ptr<Absence> absence) {
     found = vacancies_.emplace(group, std::move(vacancy)).first;
   }
   Broadcast(found->second);
-  StartRepeating(&found->second);
   Schedule(&found->second, now_ns());
 }
 
@@ -221,7 +207,6 @@ void Elections::Advance(Vacancy* vacancy) {
       succession.CampaignNs(now_ns(), vacancy->absence->groups,
                             [this](NodeId voter) { return find_voter_(voter).round_trip_ns; });
   if (succession.campaigned() != had_campaigned) Broadcast(*vacancy);
-  Schedule(vacancy, RepeatReport(vacancy));
   if (now_ns() < campaign_ns) return Schedule(vacancy, campaign_ns);
   Campaign(vacancy);
 }
@@ -276,7 +261,6 @@ void Elections::ApplyChanges(Vacancy* vacancy) {
     if (!change->second) continue;
     vacancy->succession.ForgetReport(voter);
     Enqueue(*vacancy, voter);
-    StartRepeating(vacancy);
   }
 }
 

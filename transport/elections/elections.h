@@ -29,9 +29,8 @@ namespace hawser {
 
 // What the stream to another voter knows about it.
 struct RemoteVoter {
-  bool lacks_option = false;     // Its last process has connected without Options::fast_election.
-  bool takes_reports = false;    // It is connected, and takes part in elections.
-  bool repeats_reports = false;  // It takes reports, and lacks kFeatureLastingReports.
+  bool lacks_option = false;   // Its last process has connected without Options::fast_election.
+  bool takes_reports = false;  // It is connected, and takes part in elections.
   std::optional<int64_t> round_trip_ns;  // See Succession::RoundTrip.
 };
 
@@ -67,7 +66,6 @@ class Elections {
 
   // Implement the methods of Transport.
   void ConfirmLoss(const LeaderLoss& loss, const VoterState& state);
-  void ReportLostLeader(LostLeader lost);
   void ReportLeader(GroupId group, NodeId leader, uint64_t term);
 
   // Sends the reports and starts the campaigns that are due. Must be called whenever timers run.
@@ -90,10 +88,6 @@ class Elections {
     bool held;  // True while a voter lacks the option, so that the loss is not reported.
     bool withdrawn = false;   // True if the vacancy is only kept to count its election.
     int64_t due_ns = kNever;  // The key in `due_`.
-    // For voters whose reports do not last: when the report is sent again, and when for the last
-    // time.
-    int64_t repeat_ns = 0;
-    int64_t repeats_end_ns = 0;
   };
 
   void OnUnwatched(NodeId node, uint64_t incarnation);
@@ -121,14 +115,6 @@ class Elections {
   void Schedule(Vacancy* vacancy, int64_t due_ns);
   void Erase(GroupId group);
   void Count(const Vacancy& vacancy, NodeId leader, uint64_t term);
-
-  // compat_reports.cc
-  // Returns until when a report of `voter` counts.
-  int64_t ValidUntilNs(NodeId voter) const;
-  // Lets the report of this voter be repeated for a while.
-  void StartRepeating(Vacancy* vacancy) const;
-  // Repeats the report for the voters that need that. Returns when to call it again.
-  int64_t RepeatReport(Vacancy* vacancy);
 
   void WakeForVoter() { turn_->WakeAt(std::max(voter_.DueNs(), now_ns())); }
   int64_t now_ns() const { return turn_->now_ns(); }

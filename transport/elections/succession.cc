@@ -45,7 +45,7 @@ void Succession::Update(LostLeader lost) {
   for (const NodeId voter : voters) {
     if (voter == self_) continue;
     const Witness* const known = FindWitness(voter);
-    witnesses.push_back(known != nullptr ? *known : Witness{voter, {}, 0});
+    witnesses.push_back(known != nullptr ? *known : Witness{voter, {}, false});
   }
   witnesses_ = std::move(witnesses);
 }
@@ -64,28 +64,24 @@ VoterReport Succession::ReportFor(NodeId voter) const {
   report.last_log_index = lost_.last_log_index;
   report.campaigned = campaigned_;
   report.asks = std::any_of(witnesses_.begin(), witnesses_.end(), [voter](const Witness& witness) {
-    return witness.node == voter && witness.valid_until_ns == 0;
+    return witness.node == voter && !witness.valid;
   });
   return report;
 }
 
-bool Succession::OnReport(NodeId from, const VoterReport& report, int64_t now_ns,
-                          int64_t until_ns) {
+void Succession::OnReport(NodeId from, const VoterReport& report) {
   Witness* const witness = FindWitness(from);
-  if (witness == nullptr) return false;
-  const bool counts = report.term == lost_.term && !report.withdrawn;
-  const bool was_valid = now_ns < witness->valid_until_ns;
+  if (witness == nullptr) return;
   if (report.term == lost_.term) {
     witness->report = report;
     // A quick candidate can withdraw its report before this voter has counted it.
     had_majority_ = had_majority_ || report.campaigned;
   }
-  witness->valid_until_ns = counts ? until_ns : 0;
-  return counts && !was_valid;
+  witness->valid = report.term == lost_.term && !report.withdrawn;
 }
 
 void Succession::ForgetReport(NodeId voter) {
-  if (Witness* const witness = FindWitness(voter)) witness->valid_until_ns = 0;
+  if (Witness* const witness = FindWitness(voter)) witness->valid = false;
 }
 
 bool Succession::HasBetterLog(const Witness& witness) const {
@@ -100,12 +96,12 @@ bool Succession::Precedes(const Witness& witness) const {
                   : HasBetterLog(witness);
 }
 
-Succession::Count Succession::CountReports(int64_t now_ns, RoundTrip round_trip) const {
+Succession::Count Succession::CountReports(RoundTrip round_trip) const {
   Count count;
   for (const Witness& witness : witnesses_) {
     if (witness.node == lost_.leader) continue;
     const std::optional<int64_t> witness_ns = round_trip(witness.node);
-    const bool valid = witness_ns.has_value() && now_ns < witness.valid_until_ns;
+    const bool valid = witness_ns.has_value() && witness.valid;
     if (valid) ++count.have_lost;
     if (valid && !HasBetterLog(witness)) ++count.would_vote;
     if (witness.report.campaigned || (valid && Precedes(witness))) ++count.ahead;
@@ -118,7 +114,7 @@ Succession::Count Succession::CountReports(int64_t now_ns, RoundTrip round_trip)
 }
 
 int64_t Succession::CampaignNs(int64_t now_ns, int64_t groups, RoundTrip round_trip) {
-  const Count count = CountReports(now_ns, round_trip);
+  const Count count = CountReports(round_trip);
   if (2 * count.have_lost <= lost_.voters.size()) {
     majority_ns_ = kNever;
     campaigned_ = false;

@@ -16,6 +16,18 @@
 
 namespace hawser {
 
+// A loss that the application has confirmed.
+struct LostLeader {
+  GroupId group = 0;
+  NodeId leader = 0;
+  uint64_t term = 0;  // The term in which `leader` has led.
+  // The last entry in the log of this voter.
+  uint64_t last_log_term = 0;
+  uint64_t last_log_index = 0;
+  // The nodes of all voters of the group, including this node and a leader that votes.
+  std::vector<NodeId> voters;
+};
+
 // Collects the reports of the voters of one group about the leader of one term.
 //
 // A voter campaigns only if it could win a pre-vote among those that have lost the leader: they are
@@ -38,9 +50,8 @@ class Succession {
 
   // Replaces the log and the voters. REQUIRES: `lost` has the same group, leader and term.
   void Update(LostLeader lost);
-  // Handles a report of `from`, which counts until `until_ns`. Returns true if it is about this
-  // term, and `from` had no such report before.
-  bool OnReport(NodeId from, const VoterReport& report, int64_t now_ns, int64_t until_ns);
+  // Handles a report of `from`, which counts until the next one.
+  void OnReport(NodeId from, const VoterReport& report);
   // Forgets the report of `voter`, whose withdrawal may have been lost.
   void ForgetReport(NodeId voter);
   // Returns when this voter campaigns unless the reports change; kNever if it does not.
@@ -60,7 +71,7 @@ class Succession {
   struct Witness {
     NodeId node = 0;
     VoterReport report;
-    int64_t valid_until_ns = 0;
+    bool valid = false;
   };
 
   // What the reports of the other voters add up to.
@@ -74,7 +85,7 @@ class Succession {
   };
 
   Witness* FindWitness(NodeId node);
-  Count CountReports(int64_t now_ns, RoundTrip round_trip) const;
+  Count CountReports(RoundTrip round_trip) const;
   bool HasBetterLog(const Witness& witness) const;
   // Returns true if `witness` has a better log than this voter, or wins the tie.
   bool Precedes(const Witness& witness) const;

@@ -43,8 +43,6 @@ struct TicketRequest {
   std::string target_address;  // The address to which the node will connect. Not sent.
   std::array<uint8_t, 16> nonce{};
   RdmaSecurity security = RdmaSecurity::kUnset;
-  // The strictest security that the node supports.
-  RdmaSecurity security_max = RdmaSecurity::kAead;
 };
 
 // The permission to connect once within `ttl_ms`.

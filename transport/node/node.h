@@ -83,7 +83,6 @@ class Node final {
   TransportStatus Describe();
   absl::Status SetMembers(GroupId group, std::vector<GroupMember> members);
   bool ConfirmLoss(const LeaderLoss& loss, const VoterState& state);
-  void ReportLostLeader(LostLeader lost);
   void ReportLeader(GroupId group, NodeId leader, uint64_t term);
   void Resign();
   void ShareStatus(std::string status) {

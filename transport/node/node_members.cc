@@ -34,12 +34,6 @@ bool Node::ConfirmLoss(const LeaderLoss& loss, const VoterState& state) {
   return LocalVoter::LeaseLeftNs(options_, loss.evidence, state) == 0;
 }
 
-void Node::ReportLostLeader(LostLeader lost) {
-  loop_.Post([this, lost = std::move(lost)]() mutable {
-    core_.elections()->ReportLostLeader(std::move(lost));
-  });
-}
-
 void Node::ReportLeader(GroupId group, NodeId leader, uint64_t term) {
   loop_.Post([this, group, leader, term] { core_.elections()->ReportLeader(group, leader, term); });
 }

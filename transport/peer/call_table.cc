@@ -20,8 +20,7 @@ void CallTable::Describe(PeerStatus* status) const {
 }
 
 bool CallTable::TakeLimits(const Hello& hello) {
-  constexpr uint64_t kForCalls = kFeatureCalls | kFeaturePredicted;
-  remote_calls_max_ = (hello.features & kForCalls) == kForCalls ? hello.calls_max : 0;
+  remote_calls_max_ = (hello.features & kFeatureCalls) != 0 ? hello.calls_max : 0;
   calls_max_ = std::min(shared_->turn->options().calls_max, remote_calls_max_);
   remote_message_bytes_max_ = hello.message_bytes_max;
   refusal_.clear();

@@ -45,11 +45,6 @@ absl::StatusOr<TicketRequest> RdmaProvider::Ask(const LinkPath& path, uint32_t e
 CloseReason RdmaProvider::Issue(const TicketParties& parties, const TicketRequest& request,
                                 Ticket* ticket, std::string* text) {
   const RdmaSecurity security = std::max(options_.rdma_security_or_default(), request.security);
-  if (security > request.security_max) {
-    *text =
-        "rdma_security is kAead here, which the version of the requesting node does not support";
-    return CloseReason::kNotBuilt;
-  }
   const CloseReason reason = book_.Issue(parties, request, security, verbs_->NowNs(), ticket);
   if (reason != CloseReason::kNone) *text = "cannot issue a ticket for this request";
   ticket->addresses = listening_.addresses;
