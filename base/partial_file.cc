@@ -8,36 +8,30 @@
 
 #include <cerrno>
 #include <cstdio>
-#include <cstdlib>
 #include <memory>
+#include <random>
 #include <utility>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 
 namespace hawser {
 namespace {
 
-// The names of partial files end with kUnique, in which mkostemp replaces each X.
-constexpr absl::string_view kUnique = ".partial-hawser-XXXXXX";
+constexpr absl::string_view kPrefix = "hawser-snapshot-";
+// Follows the final name while a file is incomplete.
+constexpr absl::string_view kPartial = ".partial-hawser";
 
 // Another writer can take a new file for a leftover and remove it before it is locked.
 constexpr int kAttempts = 10;
 
-// Returns the directory of `path`, with a slash at its end.
-std::string DirectoryOf(const std::string& path) {
-  const size_t slash = path.rfind('/');
-  return slash == std::string::npos ? "./" : path.substr(0, slash + 1);
-}
-
-// Returns true if a writer of `path`, or of a path that begins with it, has created the file
-// `name`. `path` has no directory.
-bool IsPartialFile(absl::string_view name, absl::string_view path) {
-  if (!absl::StartsWith(name, path)) return false;
-  const absl::string_view rest = name.substr(path.size());
-  const absl::string_view fixed = kUnique.substr(0, kUnique.find('X'));
-  return rest.size() >= kUnique.size() &&
-         absl::StartsWith(rest.substr(rest.size() - kUnique.size()), fixed);
+// Returns a name that no file has.
+std::string NewName() {
+  std::random_device random;
+  std::string name(kPrefix);
+  for (int word = 0; word < 4; ++word) absl::StrAppend(&name, absl::Hex(random(), absl::kZeroPad8));
+  return name;
 }
 
 void RemoveUnlessLocked(const std::string& path) {
@@ -51,26 +45,27 @@ void RemoveUnlessLocked(const std::string& path) {
 }
 
 // Removes what dead writers have left.
-void RemoveLeftovers(const std::string& path) {
-  const std::string directory = DirectoryOf(path);
+void RemoveLeftovers(const std::string& directory) {
   const std::unique_ptr<DIR, int (*)(DIR*)> entries(opendir(directory.c_str()), &closedir);
   if (entries == nullptr) return;
-  const absl::string_view name =
-      absl::string_view(path).substr(path.rfind('/') + 1);  // npos + 1 is 0.
   while (const dirent* const entry = readdir(entries.get())) {
-    if (IsPartialFile(entry->d_name, name)) RemoveUnlessLocked(directory + entry->d_name);
+    const absl::string_view name = entry->d_name;
+    if (absl::StartsWith(name, kPrefix) && absl::StrContains(name, kPartial)) {
+      RemoveUnlessLocked(absl::StrCat(directory, "/", name));
+    }
   }
 }
 
 }  // namespace
 
-absl::Status PartialFile::Create(const std::string& path) {
-  RemoveLeftovers(path);
-  path_ = path;
+absl::Status PartialFile::Create(const std::string& directory) {
+  if (directory.empty()) return absl::InvalidArgumentError("the name of the directory is empty");
+  RemoveLeftovers(directory);
+  directory_ = directory;
   absl::Status status;
   for (int attempt = 0; attempt < kAttempts; ++attempt) {
-    partial_path_ = absl::StrCat(path, kUnique);
-    fd_ = mkostemp(&partial_path_[0], O_CLOEXEC);
+    path_ = absl::StrCat(directory, "/", NewName(), kPartial);
+    fd_ = TEMP_FAILURE_RETRY(open(path_.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
     if (fd_ < 0) return Fail("create");
     status = Lock();
     if (!absl::IsAborted(status)) break;
@@ -90,7 +85,7 @@ absl::Status PartialFile::Lock() {
   if (fstat(fd_, &file) != 0) return Fail("fstat");
   if (file.st_nlink > 0) return absl::OkStatus();
   Close();
-  return absl::AbortedError(absl::StrCat("another process removes the files of ", path_));
+  return absl::AbortedError(absl::StrCat("another process removes the files in ", directory_));
 }
 
 absl::Status PartialFile::Write(absl::string_view bytes) {
@@ -105,34 +100,28 @@ absl::Status PartialFile::Write(absl::string_view bytes) {
   return absl::OkStatus();
 }
 
-absl::Status PartialFile::Publish() {
+absl::StatusOr<std::string> PartialFile::Publish() {
   if (TEMP_FAILURE_RETRY(fsync(fd_)) != 0) return Fail("fsync");
-  // Without this, the file could have its old name after a power failure. Opened early, because a
-  // file that the rename has replaced cannot be restored.
-  const std::string directory = DirectoryOf(path_);
-  const int directory_fd =
-      TEMP_FAILURE_RETRY(open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (directory_fd < 0) return Fail("open the directory of");
-  const bool is_new = access(path_.c_str(), F_OK) != 0 && errno == ENOENT;
-  absl::Status status;
-  if (std::rename(partial_path_.c_str(), path_.c_str()) != 0) {
-    status = Fail("rename");
-  } else {
-    partial_path_.clear();
-    // EINVAL means that the file system cannot synchronize directories at all.
-    if (TEMP_FAILURE_RETRY(fsync(directory_fd)) != 0 && errno != EINVAL) {
-      status = Fail("fsync the directory of");
-      if (is_new) unlink(path_.c_str());
-    }
+  std::string path = path_.substr(0, path_.size() - kPartial.size());
+  if (std::rename(path_.c_str(), path.c_str()) != 0) return Fail("rename");
+  path_ = path;
+  // Without this, the file could have its old name after a power failure.
+  const int directory =
+      TEMP_FAILURE_RETRY(open(directory_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (directory < 0) return Fail("open the directory of");
+  const absl::Cleanup closer = [directory] { close(directory); };
+  // EINVAL means that the file system cannot synchronize directories at all.
+  if (TEMP_FAILURE_RETRY(fsync(directory)) != 0 && errno != EINVAL) {
+    return Fail("fsync the directory of");
   }
-  close(directory_fd);
+  path_.clear();
   Close();
-  return status;
+  return path;
 }
 
 void PartialFile::Close() {
   if (fd_ < 0) return;
-  if (!partial_path_.empty()) unlink(partial_path_.c_str());
+  if (!path_.empty()) unlink(path_.c_str());
   close(fd_);  // Writes no data: Publish has called fsync, or the file is removed.
   fd_ = -1;
 }
@@ -140,7 +129,7 @@ void PartialFile::Close() {
 absl::Status PartialFile::Fail(absl::string_view action) {
   const int error = errno;
   Close();
-  return absl::ErrnoToStatus(error, absl::StrCat("cannot ", action, " ", path_));
+  return absl::ErrnoToStatus(error, absl::StrCat("cannot ", action, " a new file in ", directory_));
 }
 
 }  // namespace hawser

@@ -1,20 +1,21 @@
 #ifndef HAWSER_BASE_PARTIAL_FILE_H_
 #define HAWSER_BASE_PARTIAL_FILE_H_
 
-// A file that appears under its path only when it is complete.
+// A new file that gets its final name only when it is complete.
 
 #include <string>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
 
 namespace hawser {
 
-// Writes a file with a unique name that begins with the final path and ".partial", and renames it.
+// Writes a file whose name is "hawser-snapshot-", 128 random bits and a suffix, and then renames it
+// to drop the suffix.
 //
-// The writer holds a lock (flock) on its file. A file without a lock therefore belongs to a writer
-// that has died. The next writer removes such files. If several writers use the same path at the
-// same time, the path has the complete content of the last one that was published.
+// The writer holds a lock (flock) on its file. A file with the suffix and without a lock therefore
+// belongs to a writer that has died. The next writer in the directory removes such files.
 //
 // Not thread-safe. All methods can block.
 class PartialFile {
@@ -25,17 +26,16 @@ class PartialFile {
   PartialFile(const PartialFile&) = delete;
   PartialFile& operator=(const PartialFile&) = delete;
 
-  // Removes the files that dead writers have left, and creates the file for `path`. Unfinished
-  // files of all paths that begin with `path` are removed. REQUIRES: !is_open().
-  absl::Status Create(const std::string& path);
+  // Removes the files that dead writers have left in `directory`, and creates a file there.
+  // REQUIRES: !is_open().
+  absl::Status Create(const std::string& directory);
   bool is_open() const { return fd_ >= 0; }
 
   // The following two functions need a file that is open. After an error, the file is closed and
-  // removed, unless it has already replaced another one.
+  // removed.
   absl::Status Write(absl::string_view bytes);
-  // Synchronizes the file with the disk, moves it to its path, and closes it. An existing file is
-  // replaced.
-  absl::Status Publish();
+  // Synchronizes the file and its final name with the disk, closes it, and returns its path.
+  absl::StatusOr<std::string> Publish();
 
  private:
   absl::Status Lock();
@@ -43,8 +43,8 @@ class PartialFile {
   // Closes the file and returns an error with the reason in `errno`.
   absl::Status Fail(absl::string_view action);
 
-  std::string path_;
-  std::string partial_path_;  // Empty if there is nothing to remove.
+  std::string directory_;
+  std::string path_;  // Where the file is now. Empty if there is nothing to remove.
   int fd_ = -1;
 };
 

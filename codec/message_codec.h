@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
+#include "absl/functional/function_ref.h"
 #include "absl/strings/string_view.h"
 #include "absl/types/span.h"
 #include "codec/codec_counters.h"
@@ -216,7 +217,8 @@ class MessageEncoder {
 
 struct DecodedMessage {
   uint64_t group = 0;
-  // Arrays are valid until the next use of the decoder. Byte strings point into the input.
+  // Arrays are valid until the next use of the decoder, or see MessageDecoder::ReleaseArrays. Byte
+  // strings point into the input.
   // Exception: if MessageDecoder::has_joined() returns true, some byte strings are valid only as
   // long as the arrays.
   MessageView message;
@@ -229,6 +231,10 @@ struct DecodedMessage {
   // messages.
   bool is_plain_response = false;
 };
+
+// Takes a share of the memory that contains the arrays of a message. `bytes` is the size of the
+// part that no other message uses.
+using KeepArrays = absl::FunctionRef<void(const std::shared_ptr<const void>& memory, size_t bytes)>;
 
 // Decodes the messages of one epoch, direction and lane.
 //
@@ -254,6 +260,10 @@ class MessageDecoder {
   // Returns the number of the last message's call, and clears kCallBit in `message`. Must be called
   // exactly once for each message that has kCallBit, and not for other messages.
   uint64_t TakeCall(MessageView* message);
+
+  // Passes the arrays and the snapshot of `last`, which is the last decoded message, to `keep`. The
+  // decoder never changes them again. Does nothing if the message has none.
+  void ReleaseArrays(const MessageView& last, KeepArrays keep);
 
   // Returns true if byte strings of the last message may lie in the decoder; copy the message to
   // keep it. This happens if the form WHOLE contains unknown fields or snapshot metadata in several
@@ -308,6 +318,8 @@ class MessageDecoder {
   EntryView* EntriesFor(size_t count);
 
   static constexpr uint64_t kNoMessage = ~uint64_t{0};
+  // The number of entries in a block that several messages share.
+  static constexpr size_t kSharedBlockEntries = 64;
 
   const CodecLimits limits_;
   uint64_t messages_ = 0;
@@ -320,12 +332,14 @@ class MessageDecoder {
   absl::flat_hash_map<uint32_t, uint64_t> last_calls_;  // The last call number of each slot.
   // The last entry of each group whose last response was a rejection.
   absl::flat_hash_map<uint64_t, uint64_t> reject_hints_;
-  RecordScratch record_;
+  std::unique_ptr<RecordScratch> record_ = std::make_unique<RecordScratch>();
   bool record_has_slot_ = false;
-  // The entries of the last message in a short form.
-  std::unique_ptr<EntryView[]> entries_;
-  size_t entries_capacity_ = 0;
-  RaftpbDecoder raftpb_;
+  // The entries of short forms. Those before `entries_` were released.
+  std::shared_ptr<const void> entry_block_;
+  size_t entry_block_size_ = 0;
+  EntryView* entries_ = nullptr;  // Where the entries of the last or next message begin.
+  size_t entries_capacity_ = 0;   // How many entries fit there.
+  std::unique_ptr<RaftpbDecoder> raftpb_;
   CodecCounters counters_;
 };
 

@@ -1,5 +1,7 @@
 #include <algorithm>
 #include <cstring>
+#include <memory>
+#include <utility>
 
 #include "codec/byte_reader.h"
 #include "codec/message_check.h"
@@ -72,10 +74,33 @@ void Place(absl::string_view* bytes, absl::string_view* data) {
 
 EntryView* MessageDecoder::EntriesFor(size_t count) {
   if (count > entries_capacity_) {
-    entries_capacity_ = std::max(count, std::min(2 * entries_capacity_, limits_.entries_max));
-    entries_.reset(new EntryView[entries_capacity_]);
+    entry_block_size_ = entries_capacity_ = std::max(
+        {count, kSharedBlockEntries, std::min(2 * entries_capacity_, limits_.entries_max)});
+    entries_ = new EntryView[entries_capacity_];
+    entry_block_.reset(entries_, std::default_delete<EntryView[]>());
   }
-  return entries_.get();
+  return entries_;
+}
+
+void MessageDecoder::ReleaseArrays(const MessageView& last, KeepArrays keep) {
+  const size_t count = last.entries.size();
+  if (count != 0 && last.entries.data() == entries_) {
+    // A large block is not shared, so that a small message cannot keep it.
+    const size_t released = entry_block_size_ == kSharedBlockEntries ? count : entries_capacity_;
+    entries_ += released;
+    entries_capacity_ -= released;
+    keep(entry_block_, released * sizeof(EntryView));
+    if (entries_capacity_ > 0) return;
+    entry_block_ = nullptr;
+    entries_ = nullptr;
+  } else if (record_->Contains(last)) {
+    const size_t bytes = record_->held_bytes();
+    keep(std::exchange(record_, std::make_unique<RecordScratch>()), bytes);
+  } else if (count != 0 || last.snapshot != nullptr || !last.responses.empty()) {
+    const size_t bytes = raftpb_->held_bytes();
+    const RaftpbLimits limits = {limits_.entries_max};
+    keep(std::exchange(raftpb_, std::make_unique<RaftpbDecoder>(limits)), bytes);
+  }
 }
 
 DecodeError MessageDecoder::FindTarget(uint8_t tag, uint32_t page, absl::string_view bytes,
@@ -211,7 +236,7 @@ DecodeError MessageDecoder::DecodeRecord(uint8_t tag, uint32_t page, absl::strin
   out->group = predicts ? target.state->group : in.Varint();
   if (in.failed()) return DecodeError::kBadHead;
   error = ReadRecordHead(&in, predicts ? *target.state : empty, limits_.entries_max,
-                         limits_.message_bytes_max, &record_, &out->message);
+                         limits_.message_bytes_max, record_.get(), &out->message);
   if (error != DecodeError::kNone) return error;
   if (!IsOnTheWire(out->message)) return DecodeError::kBadRaftpb;
   if (opens && index_.Find(out->group) != GroupIndex::kNotFound) return DecodeError::kBadSlot;
@@ -219,15 +244,15 @@ DecodeError MessageDecoder::DecodeRecord(uint8_t tag, uint32_t page, absl::strin
     return DecodeError::kTooManyGroups;
   }
   bytes->remove_prefix(static_cast<size_t>(head.data() + head.size() - bytes->data()));
-  if (record_.payload_bytes > bytes->size()) return DecodeError::kTruncated;
-  Place(bytes, &record_.snapshot.data);
-  for (EntryView& entry : record_.entries) Place(bytes, &entry.data);
+  if (record_->payload_bytes > bytes->size()) return DecodeError::kTruncated;
+  Place(bytes, &record_->snapshot.data);
+  for (EntryView& entry : record_->entries) Place(bytes, &entry.data);
   if (opens) OpenSlot(out->group, &target);
   ++messages_;
   record_has_slot_ = target.state != nullptr;
   if (target.state != nullptr) {
     UpdateSlot(out->message, target.state);
-    if (record_.stores_commit) target.state->commit = out->message.commit;
+    if (record_->stores_commit) target.state->commit = out->message.commit;
     if (out->message.type == MessageType::kAppResp && out->message.reject) {
       reject_hints_[out->group] = out->message.reject_hint;
     }

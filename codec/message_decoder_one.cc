@@ -66,7 +66,7 @@ ABSL_ATTRIBUTE_ALWAYS_INLINE inline DecodeError MessageDecoder::DecodeOne(uint64
   ++messages_;
   uint64_t commit = slot.commit + slot.last_count;
   if (!kExtraForm) commit += static_cast<uint64_t>(int64_t{static_cast<Delta>(word >> 8)});
-  FillOne(slot, commit, {bytes.data() + kHeadBytes, size}, entries_.get(), out);
+  FillOne(slot, commit, {bytes.data() + kHeadBytes, size}, entries_, out);
   out->group = slot.group;
   out->bytes = kHeadBytes + size;
   ++slot.index;

@@ -11,7 +11,9 @@
 namespace hawser {
 
 MessageDecoder::MessageDecoder(const CodecLimits& limits)
-    : limits_(limits), index_(&slots_), raftpb_(RaftpbLimits{limits.entries_max}) {
+    : limits_(limits),
+      index_(&slots_),
+      raftpb_(std::make_unique<RaftpbDecoder>(RaftpbLimits{limits.entries_max})) {
   HAWSER_CHECK(limits.groups_max <= kSlotsMax);
 }
 
@@ -38,7 +40,7 @@ void MessageDecoder::Reset() {
   index_.Clear();
   last_calls_.clear();
   reject_hints_.clear();
-  record_.call = 0;
+  record_->call = 0;
 }
 
 uint64_t MessageDecoder::ConfirmedIndex(uint64_t group) const {
@@ -50,7 +52,7 @@ uint64_t MessageDecoder::ConfirmedIndex(uint64_t group) const {
 
 uint64_t MessageDecoder::TakeCall(MessageView* message) {
   message->zero_fields &= static_cast<uint16_t>(~kCallBit);
-  const uint64_t received = std::exchange(record_.call, 0);
+  const uint64_t received = std::exchange(record_->call, 0);
   if (received != 0 && !record_has_slot_) return received;
   uint64_t& last = last_calls_[current_slot_];
   return last = received != 0 ? received : last + 1;
@@ -111,8 +113,8 @@ DecodeError MessageDecoder::DecodeWhole(uint8_t tag, absl::string_view* bytes,
   }
   ++messages_;
   bytes->remove_prefix(bytes->size() - in.left());
-  const DecodeError error = raftpb_.Decode(raftpb, &out->message);
-  last_joined_ = raftpb_.has_joined() ? messages_ : kNoMessage;
+  const DecodeError error = raftpb_->Decode(raftpb, &out->message);
+  last_joined_ = raftpb_->has_joined() ? messages_ : kNoMessage;
   return error;
 }
 

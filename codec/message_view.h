@@ -97,8 +97,8 @@ struct SnapshotView {
 // One Raft message, with every field of raftpb.Message.
 //
 // The struct owns nothing. After Transport::Send(), the memory must stay valid until the Hold is
-// released. In RaftHandler::OnMessage(), byte strings are valid while the Lease is kept, and arrays
-// until the function returns.
+// released. A copy of a received view, with its arrays and byte strings, is valid while the Lease
+// of the message is kept.
 //
 // An append sets type, to, from, term, log_term, index, commit and entries.
 struct MessageView {

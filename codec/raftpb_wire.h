@@ -71,6 +71,12 @@ class RaftpbDecoder {
              snapshot_metadata_.empty());
   }
 
+  // Returns the size of this object and of its arrays.
+  size_t held_bytes() const {
+    return sizeof(*this) + entries_.capacity() * sizeof(EntryView) +
+           responses_.capacity() * sizeof(absl::string_view);
+  }
+
  private:
   struct Runs;
 

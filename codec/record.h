@@ -31,6 +31,18 @@ size_t RecordPayloadBytes(const MessageView& message);
 // entry data have the right size, but the caller must replace their pointers, unless these are null
 // (absent data).
 struct RecordScratch {
+  // Returns true if `message` refers to this object.
+  bool Contains(const MessageView& message) const {
+    return message.snapshot == &snapshot ||
+           (!message.entries.empty() && message.entries.data() == entries.data()) ||
+           (!message.responses.empty() && message.responses.data() == responses.data());
+  }
+  // Returns the size of this object and of its arrays.
+  size_t held_bytes() const {
+    return sizeof(*this) + entries.capacity() * sizeof(EntryView) +
+           responses.capacity() * sizeof(absl::string_view);
+  }
+
   SnapshotView snapshot;
   std::vector<EntryView> entries;
   std::vector<absl::string_view> responses;

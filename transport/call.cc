@@ -3,6 +3,19 @@
 #include <utility>
 
 namespace hawser {
+
+CallResult& CallResult::operator=(CallResult&& other) noexcept {
+  if (this == &other) return *this;
+  status = other.status;
+  own_text_.assign(other.text.data(), other.text.size());
+  text = own_text_;
+  response = other.response;
+  message = other.message == nullptr ? nullptr : &own_message_.emplace(*other.message);
+  lease = std::move(other.lease);
+  other_node = other.other_node;
+  refusal = other.refusal;
+  return *this;
+}
 namespace {
 
 constexpr size_t kCallTextBytesMax = 256;

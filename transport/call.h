@@ -7,6 +7,8 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
+#include <string>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
@@ -35,16 +37,18 @@ inline constexpr int kCallStatusCount = 9;
 
 const char* CallStatusName(CallStatus status);
 
-// The outcome of a call. Valid only during the CallDone callback, except for data that `lease`
-// keeps.
+// The outcome of a call. To keep it beyond the CallDone callback, move it.
 struct CallResult {
+  CallResult() = default;
+  CallResult(CallResult&& other) noexcept { *this = std::move(other); }
+  CallResult& operator=(CallResult&& other) noexcept;
+
   CallStatus status = CallStatus::kOk;
   // Explains the error if `status` is not kOk.
   absl::string_view text;
   // The response to Call.
   absl::string_view response;
-  // The response to CallAppend. Null unless `status` is kOk. OwnedMessage keeps the message and
-  // its arrays beyond the callback.
+  // The response to CallAppend. Null unless `status` is kOk.
   const MessageView* message = nullptr;
   // Keeps the data of `response` and `message` valid.
   Lease lease;
@@ -53,6 +57,11 @@ struct CallResult {
   NodeId other_node = 0;
   // If Call or CallAppend was not sent for a reason for which Send refuses a message: that reason.
   SendResult refusal = SendResult::kAccepted;
+
+ private:
+  // What `text` and `message` refer to after a move.
+  std::string own_text_;
+  std::optional<MessageView> own_message_;
 };
 
 // Called exactly once for each call, even if the call was not sent. Runs on the thread of the event
@@ -132,7 +141,7 @@ struct EndpointOptions {
 // The maximum length of the name of an endpoint. The minimum is 1.
 inline constexpr size_t kEndpointNameBytesMax = 64;
 
-// Every node has this endpoint. It responds to peers with the argument of Transport::ShareStatus.
+// Every node has this endpoint. It responds to peers with the status that its admin server shares.
 inline constexpr char kStatusEndpoint[] = "hawser/status";
 
 }  // namespace hawser

@@ -13,11 +13,14 @@
 
 #include "absl/time/time.h"
 #include "absl/types/span.h"
+#include "transport/types.h"
 
 namespace hawser {
 
 // The value of Options::listen_address for a node that opens no port.
 inline constexpr char kNoListener[] = "none";
+// The default of Options::listen_address: a port on loopback that the kernel chooses.
+inline constexpr char kAutoListener[] = "auto";
 
 // An address that begins with this text is dialed by the application (RaftHandler::OnDial). The
 // rest is any text without commas and control characters. The whole has at most 255 bytes.
@@ -65,6 +68,9 @@ struct HandedConnection {
   std::string remote_address;
   // If not null, reads and writes the bytes in place of `socket`.
   std::shared_ptr<ConnectionLayer> layer = nullptr;
+  // The id that the other end has proven to the application, for example with its certificate. The
+  // connection is closed if the other end claims another one. With 0, it can claim any id.
+  NodeId node = 0;
 };
 
 }  // namespace hawser

@@ -21,6 +21,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "base/check.h"
 #include "base/detached_thread.h"
 #include "base/large_blocks.h"
 #include "base/released_by_call.h"
@@ -80,11 +81,12 @@ class InputReader final : public ContentReader {
         path_(std::move(path)) {
     if (stat(path_.c_str(), &named_) != 0) named_ = {};
   }
-  // Owns `fd`. If `bytes` is set, the content must have this size.
-  InputReader(int fd, std::optional<uint64_t> bytes, CallExecutor executor)
+  // Owns `fd`. If `bytes` is set, the content must have this size. `confirm` can be null.
+  InputReader(int fd, std::optional<uint64_t> bytes, ConfirmEnd confirm, CallExecutor executor)
       : executor_(executor ? std::move(executor) : CallExecutor(own_thread_)),
         fd_(fd),
-        bytes_(bytes) {
+        bytes_(bytes),
+        confirm_(std::move(confirm)) {
     // Reads have an offset of their own, so that others can use the same open file.
     offset_ = std::max<off_t>(lseek(fd_, 0, SEEK_CUR), 0);
     if (fstat(fd_, &named_) != 0) named_ = {};
@@ -133,6 +135,9 @@ class InputReader final : public ContentReader {
     if (buffer == nullptr) return absl::ResourceExhaustedError("there is no memory for a segment");
     const absl::StatusOr<size_t> count = Fill(buffer->bytes(), buffer->size());
     if (!count.ok()) return count.status();
+    if (*count == 0 && confirm_) {
+      if (absl::Status confirmed = confirm_(read_); !confirmed.ok()) return confirmed;
+    }
     ContentSegment segment;
     if (*count > 0) {
       segment = {absl::string_view(buffer->bytes(), *count), buffer->Use(), bytes_.value_or(0)};
@@ -197,6 +202,12 @@ class InputReader final : public ContentReader {
     is_file_ = S_ISREG(before_.st_mode);
     if (S_ISREG(named_.st_mode) && !IsSameContent(named_, before_)) {
       return absl::DataLossError(absl::StrCat(Name(), " was changed while its transfer waited"));
+    }
+    if (!bytes_.has_value() && !confirm_ && (!is_file_ || offset_ != 0)) {
+      return absl::InvalidArgumentError(
+          absl::StrCat(Name(), is_file_ ? " is not at offset 0" : " is not a regular file",
+                       ", so its end proves nothing; pass its size to ReadDescriptor, or use "
+                       "ReadUntilConfirmed"));
     }
     if (!is_file_) ended_event_ = eventfd(0, EFD_CLOEXEC);
     if (!is_file_ && ended_event_ < 0) return Error("wait for");
@@ -275,6 +286,7 @@ class InputReader final : public ContentReader {
   const std::string path_;  // Empty if the reader was created with a descriptor.
   int fd_ = -1;
   std::optional<uint64_t> bytes_;  // The size that the content must have.
+  ConfirmEnd confirm_;
   bool begun_ = false;
   bool is_file_ = false;
   struct stat named_ = {};   // When the reader was created. Empty if there was no such file.
@@ -291,7 +303,13 @@ std::unique_ptr<ContentReader> ReadFile(std::string path, CallExecutor executor)
 
 std::unique_ptr<ContentReader> ReadDescriptor(int fd, CallExecutor executor,
                                               std::optional<uint64_t> bytes) {
-  return std::make_unique<InputReader>(fd, bytes, std::move(executor));
+  return std::make_unique<InputReader>(fd, bytes, /*confirm=*/nullptr, std::move(executor));
+}
+
+std::unique_ptr<ContentReader> ReadUntilConfirmed(int fd, ConfirmEnd confirm) {
+  HAWSER_CHECK(confirm != nullptr);
+  return std::make_unique<InputReader>(fd, /*bytes=*/std::nullopt, std::move(confirm),
+                                       /*executor=*/nullptr);
 }
 
 }  // namespace hawser

@@ -1,5 +1,7 @@
 // The writer of files.
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <cstddef>
 #include <memory>
@@ -8,17 +10,30 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "base/check.h"
 #include "base/detached_thread.h"
 #include "base/large_blocks.h"
 #include "base/mutex.h"
 #include "base/partial_file.h"
-#include "base/path_claim.h"
 #include "base/released_by_call.h"
 #include "transport/content_io.h"
 #include "transport/memory/content_share.h"
 
 namespace hawser {
 namespace {
+
+// Returns a replacement for `done` that removes the file at `path` if the application refuses it.
+ContentWriter::Done RemoveIfRefused(std::string path, ContentWriter::Done done) {
+  return [path = std::move(path), done = std::move(done)](absl::Status status) mutable {
+    if (status.ok()) return std::exchange(done, nullptr)(std::move(status));
+    // Removing a large file is slow, and the application's executor may have gone.
+    DetachedThread()([path, done = std::exchange(done, nullptr), status]() mutable {
+      unlink(path.c_str());
+      std::move(done)(std::move(status));
+    });
+  };
+}
 
 // What a FileWriter has received, and the file to which it belongs.
 //
@@ -31,13 +46,8 @@ class ReceivedFile {
  public:
   using Done = ContentWriter::Done;
 
-  ReceivedFile(std::string path, FileFinished finished)
-      : path_(std::move(path)), finished_(std::move(finished)) {}
-
-  const std::string& path() const { return path_; }
-  // Returns a replacement for `done` of Finish. `claim` lasts until the replacement has been called
-  // or destroyed, and `finished_` has returned.
-  Done KeepClaim(PathClaim claim, Done done);
+  ReceivedFile(std::string directory, ContentStored stored)
+      : directory_(std::move(directory)), stored_(std::move(stored)) {}
 
   // Adds content, which ends if `end` is true. Calls `done` now or later. Returns true if the
   // executor must call Store.
@@ -58,9 +68,9 @@ class ReceivedFile {
   void End(absl::Status status);
 
   ContentShare::Token token_ ABSL_GUARDED_BY(mu_);  // Outlasts `file_`, whose removal can hang.
-  const std::string path_;
+  const std::string directory_;
   // The following three are used on the executor.
-  FileFinished finished_;
+  ContentStored stored_;
   PartialFile file_;
   std::string writing_;
 
@@ -71,18 +81,7 @@ class ReceivedFile {
   bool ended_ ABSL_GUARDED_BY(mu_) = false;
   absl::Status status_ ABSL_GUARDED_BY(mu_);
   Done waiting_ ABSL_GUARDED_BY(mu_);  // Of a Write that is too much, or of Finish.
-  std::weak_ptr<const void> claim_ ABSL_GUARDED_BY(mu_);
 };
-
-ReceivedFile::Done ReceivedFile::KeepClaim(PathClaim claim, Done done) {
-  MutexLock lock(&mu_);
-  claim_ = claim;
-  return [claim = std::move(claim), done = std::move(done)](absl::Status status) mutable {
-    // The application can keep this function after the call.
-    const PathClaim ending = std::move(claim);
-    std::exchange(done, nullptr)(std::move(status));
-  };
-}
 
 void ReceivedFile::Collect(absl::string_view bytes) {
   write_bytes_ = ContentShare::Current().write_bytes();
@@ -130,28 +129,23 @@ bool ReceivedFile::Take(bool* end) {
 }
 
 void ReceivedFile::Store() {
-  absl::Status status;
-  for (bool end = false; status.ok() && !end;) {
+  for (bool end = false; !end;) {
     if (!Take(&end)) return;
-    if (!file_.is_open()) status = file_.Create(path_);
+    absl::Status status = file_.is_open() ? absl::OkStatus() : file_.Create(directory_);
     if (status.ok()) status = file_.Write(writing_);
-    if (status.ok() && end) status = file_.Publish();
+    if (!status.ok()) return End(std::move(status));
   }
-  if (status.ok() && finished_) {
-    PathClaim claim;  // `finished_` can use the path after it has called `done`.
-    Done done;
-    {
-      MutexLock lock(&mu_);
-      claim = claim_.lock();
-      done = std::exchange(waiting_, nullptr);
-    }
-    std::move(finished_)(std::move(done));
-  } else {
-    End(status);
+  const absl::StatusOr<std::string> path = file_.Publish();
+  if (!path.ok()) return End(path.status());
+  Done done;
+  {
+    MutexLock lock(&mu_);
+    done = std::exchange(waiting_, nullptr);
   }
+  std::move(stored_)(*path, RemoveIfRefused(*path, std::move(done)));
   // A published file needs no further I/O, however long the application keeps its writer.
   MutexLock lock(&mu_);
-  if (status.ok()) token_ = nullptr;
+  token_ = nullptr;
 }
 
 void ReceivedFile::End(absl::Status status) {
@@ -166,8 +160,8 @@ void ReceivedFile::End(absl::Status status) {
 
 class FileWriter final : public ContentWriter {
  public:
-  FileWriter(std::string path, CallExecutor executor, FileFinished finished)
-      : file_(std::make_shared<ReceivedFile>(std::move(path), std::move(finished))),
+  FileWriter(std::string directory, CallExecutor executor, ContentStored stored)
+      : file_(std::make_shared<ReceivedFile>(std::move(directory), std::move(stored))),
         executor_(executor ? std::move(executor) : CallExecutor(DetachedThread())) {}
   // Removes the file on the executor, unless it is complete.
   ~FileWriter() override {
@@ -175,25 +169,16 @@ class FileWriter final : public ContentWriter {
   }
 
   void Write(absl::string_view bytes, Lease /*lease*/, Done done) override {
-    if (file_->Add(bytes, /*end=*/false, std::move(done))) StoreOn(executor_, file_);
+    if (file_->Add(bytes, /*end=*/false, std::move(done))) StartStoring();
   }
-  // Waits for the path, at which the application may still install an earlier file.
   void Finish(Done done) override {
-    ClaimPath(file_->path(), [file = file_, executor = executor_,
-                              done = std::move(done)](PathClaim claim) mutable {
-      if (claim == nullptr) {
-        file.reset();  // The destructor of the writer removes the file on the executor.
-        return std::move(done)(absl::CancelledError("the transfer has ended"));
-      }
-      Done releasing = file->KeepClaim(std::move(claim), std::move(done));
-      if (file->Add({}, /*end=*/true, std::move(releasing))) StoreOn(executor, file);
-    });
+    if (file_->Add({}, /*end=*/true, std::move(done))) StartStoring();
   }
 
  private:
-  static void StoreOn(const CallExecutor& executor, const std::shared_ptr<ReceivedFile>& file) {
-    auto dropped = absl::MakeCleanup([file] { file->OnStoreDropped(); });
-    executor(ReleasedByCall([file, dropped = std::move(dropped)]() mutable {
+  void StartStoring() {
+    auto dropped = absl::MakeCleanup([file = file_] { file->OnStoreDropped(); });
+    executor_(ReleasedByCall([file = file_, dropped = std::move(dropped)]() mutable {
       std::move(dropped).Cancel();
       file->Store();
     }));
@@ -205,9 +190,10 @@ class FileWriter final : public ContentWriter {
 
 }  // namespace
 
-std::unique_ptr<ContentWriter> WriteFile(std::string path, CallExecutor executor,
-                                         FileFinished finished) {
-  return std::make_unique<FileWriter>(std::move(path), std::move(executor), std::move(finished));
+std::unique_ptr<ContentWriter> WriteNewFile(std::string directory, CallExecutor executor,
+                                            ContentStored stored) {
+  HAWSER_CHECK(stored != nullptr);
+  return std::make_unique<FileWriter>(std::move(directory), std::move(executor), std::move(stored));
 }
 
 }  // namespace hawser

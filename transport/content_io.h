@@ -8,12 +8,12 @@
 //   std::unique_ptr<ContentWriter> OnSnapshot(NodeId, GroupId, const MessageView& snap) override {
 //     // `snap` ends with this call, so the callback gets copies of its fields.
 //     auto finished = [this, index = snap.index, log_term = snap.log_term](
-//                         ContentWriter::Done done) {
+//                         std::string path, ContentWriter::Done done) {
 //       // This runs on the executor. If the snapshot is still needed, the Raft's thread renames
 //       // the file and installs it. It then responds to its leader, and calls `done`.
-//       inbox_.PushSnapshot(incoming_path, index, log_term, std::move(done));
+//       inbox_.PushSnapshot(std::move(path), index, log_term, std::move(done));
 //     };
-//     return hawser::WriteFile(incoming_path, executor, finished);
+//     return hawser::WriteNewFile(snapshot_directory, executor, finished);
 //   }
 
 #include <cstddef>
@@ -23,6 +23,7 @@
 #include <string>
 
 #include "absl/functional/any_invocable.h"
+#include "absl/status/status.h"
 #include "absl/strings/string_view.h"
 #include "transport/call.h"
 #include "transport/content.h"
@@ -36,15 +37,15 @@ std::unique_ptr<ContentReader> ReadMemory(absl::string_view bytes, Hold hold);
 // Called when the content is complete. Must call `done`, now or later: the transfer succeeds if its
 // argument is OkStatus.
 using ContentFinished = absl::AnyInvocable<void(std::string content, ContentWriter::Done done) &&>;
-using FileFinished = absl::AnyInvocable<void(ContentWriter::Done done) &&>;
+using ContentStored = absl::AnyInvocable<void(std::string path, ContentWriter::Done done) &&>;
 
 // Returns a writer that collects up to `bytes_max` bytes, and then passes them to `finished` on the
 // thread of the event loop.
 std::unique_ptr<ContentWriter> WriteMemory(size_t bytes_max, ContentFinished finished);
 
-// Returns a reader of the file that is at `path` now. Apart from one stat, all work is done on
-// `executor`. If that is empty, the reader has a thread of its own, so that a disk that hangs holds
-// up nothing else.
+// Returns a reader of the regular file that is at `path` now. Apart from one stat, all work is done
+// on `executor`. If that is empty, the reader has a thread of its own, so that a disk that hangs
+// holds up nothing else.
 //
 // The file must not change during the transfer: the transfer fails if its size or its time of
 // modification changes. To store new content at the same path, write another file and rename it.
@@ -53,32 +54,36 @@ std::unique_ptr<ContentWriter> WriteMemory(size_t bytes_max, ContentFinished fin
 // this call would otherwise send the new file with the message of the old one.
 std::unique_ptr<ContentReader> ReadFile(std::string path, CallExecutor executor);
 
-// Returns a reader of everything from the current offset of `fd`, a file or a pipe, to its end.
-// Closes `fd`. Works like ReadFile. Pipes and sockets are always read on a thread of the reader,
-// which stops waiting for them when the transfer ends.
+// Returns a reader of `fd`, which it closes. Works like ReadFile.
 //
-// The end of a pipe looks the same if its writer has died. If `bytes` is set, the transfer succeeds
-// only if exactly this number of bytes can be read.
+// With `bytes`, reads a file, a pipe or a socket from its current offset, and succeeds only if it
+// ends after exactly that many bytes. Pipes and sockets are read on a thread of the reader, which
+// stops waiting for them when the transfer ends. Without `bytes`, the transfer fails unless `fd` is
+// a regular file at offset 0, because nothing else proves that the content is complete.
 std::unique_ptr<ContentReader> ReadDescriptor(int fd, CallExecutor executor,
                                               std::optional<uint64_t> bytes = std::nullopt);
 
-// Returns a writer that creates or replaces a file. When the content is complete, the file is
-// synchronized with the disk and appears at `path`. Then the writer calls `finished`, if there is
-// one. All work is done on `executor`, or on a thread of the writer if that is empty.
+// Called when a descriptor has ended after `bytes` bytes. Returns OkStatus if its writer has
+// finished with that size. Can block, for example to wait for the exit code of a child process.
+using ConfirmEnd = absl::AnyInvocable<absl::Status(uint64_t bytes)>;
+
+// Like ReadDescriptor, for content whose size is unknown at first. The transfer succeeds only if
+// `confirm` does. All work is done on a thread of the reader.
+std::unique_ptr<ContentReader> ReadUntilConfirmed(int fd, ConfirmEnd confirm);
+
+// Returns a writer that stores the content in a new file in `directory`, which only the process's
+// user can read. It never replaces a file. All work is done on `executor`, or on a thread of the
+// writer if that is empty.
 //
-// The earlier file is gone before `finished` can refuse the new one. `path` must therefore not be
-// the Raft's current snapshot: to install the file, rename it and synchronize its directory.
+// When the content is complete, the file and its name are synchronized with the disk, and `stored`
+// gets its path. To install the file, rename it and synchronize its directory. To refuse it, pass
+// an error to `done`, which removes the file. `stored` can run after the transport has stopped, so
+// what it uses must exist until that function is destroyed.
 //
-// Incomplete content is in a file whose name begins with `path` + ".partial". If a process has died
-// and left such a file, the next writer of `path` removes it.
-//
-// Several writers of a process can use the same path. They replace the file in the order in which
-// their content was complete, and each waits until `finished` of the one before has returned and
-// its `done` has been called or destroyed. `done` can thus call the executor of the next writer.
-// A writer whose transfer ends during that wait stores nothing. One whose turn has come goes on
-// even if the transport stops, so what `finished` uses must exist until that function is destroyed.
-std::unique_ptr<ContentWriter> WriteFile(std::string path, CallExecutor executor,
-                                         FileFinished finished = nullptr);
+// The names begin with "hawser-snapshot-". A writer removes the incomplete files of processes that
+// have died, but no complete ones.
+std::unique_ptr<ContentWriter> WriteNewFile(std::string directory, CallExecutor executor,
+                                            ContentStored stored);
 
 }  // namespace hawser
 

@@ -16,7 +16,7 @@ namespace hawser {
 namespace {
 
 // Each array is in the order of its enum.
-constexpr const char* kLinkKinds[] = {"none", "grpc", "rdma", "fake"};
+constexpr const char* kLinkKinds[] = {"none", "grpc", "rdma"};
 constexpr const char* kLaneNames[kLaneCount] = {"urgent", "append", "bulk"};
 constexpr const char* kPeerStates[] = {"idle", "connecting", "settling", "up"};
 constexpr const char* kDrainStates[] = {"", "draining", "drained"};

@@ -76,8 +76,9 @@ struct Options {
   // Transport::listen_address returns. Without TLS, the host must be a loopback address unless
   // allow_insecure_network is set. A node in several networks can have several addresses with the
   // same port, separated by commas. The first one is its listen address. With "none", the node
-  // opens no port, and gets its connections from the application (docs/connections.md).
-  std::string listen_address = "127.0.0.1:0";
+  // opens no port, and gets its connections from the application (docs/connections.md). "auto"
+  // is like "127.0.0.1:0", but refuses such connections, whose checks the port would bypass.
+  std::string listen_address = kAutoListener;
   // The addresses at which peers can connect to this node, at most 8. If empty, this is the listen
   // address.
   std::vector<std::string> advertised_addresses;
@@ -104,9 +105,9 @@ struct Options {
   // but needs a core of its own. If there is a free core, use more than the usual time between two
   // messages, and otherwise 0. See "Polling and sleeping" in docs/rdma.md.
   uint32_t spin_us = 0;
-  // Adds a CRC-32C to each frame if the peer has set this option too. Detects errors that the
-  // checks of the network miss, and errors in the memory of the machines. Costs 4 bytes and one
-  // pass over each frame.
+  // Adds a CRC-32C to each frame of all links, if the peer has set this option too. gRPC links
+  // without Hawser's TLS have checksums anyway, unless they are on loopback. They detect errors
+  // that the checks of the network miss, and cost 4 bytes and one pass over each frame.
   bool checksums = false;
 
   // --- Diagnosis ---
@@ -167,8 +168,9 @@ struct Options {
   // steps of 8 KiB. The default is enough for 1 Gbit/s at a round-trip time of 100 ms. The sender
   // uses less of it if the data would only wait in the network or for the handler.
   uint32_t receive_window_bytes = 16 * 1024 * 1024;
-  // The maximum size of the received data that the application keeps with leases, for each peer. If
-  // leases use more than half of it, received appends are copied to separate memory.
+  // The maximum size of the received messages that the application keeps with leases, for each
+  // peer, including their arrays. If leases use more than half of it, received appends are copied
+  // to separate memory.
   uint64_t leased_bytes_max = 64 * 1024 * 1024;
 
   // If nothing arrives from a peer on any link for this time, the peer is reported as disconnected.
@@ -235,6 +237,10 @@ struct Options {
 
   bool tls() const { return !tls_certificate_file.empty(); }
   bool listens() const { return listen_address != kNoListener; }
+  // Returns listen_address, or the address that applies if it is "auto".
+  std::string listen_address_or_default() const {
+    return listen_address == kAutoListener ? "127.0.0.1:0" : listen_address;
+  }
   // Returns rdma_security, or the value that applies if it is not set.
   RdmaSecurity rdma_security_or_default() const {
     if (rdma_security != RdmaSecurity::kUnset) return rdma_security;

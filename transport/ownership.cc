@@ -9,7 +9,16 @@ void ReceiveBuffer::ChargeTo(const std::shared_ptr<ReceiveAccount>& account) {
   account_ = account;
 }
 
+void ReceiveBuffer::Keep(const std::shared_ptr<ReceiveAccount>& account,
+                         const std::shared_ptr<const void>& memory, size_t bytes) {
+  ChargeTo(account);
+  account_->Charge(bytes);
+  charged_bytes_ += bytes;
+  if (kept_.empty() || kept_.back() != memory) kept_.push_back(memory);
+}
+
 void ReceiveBuffer::Uncharge() {
+  kept_.clear();
   account_->Uncharge(charged_bytes_);
   account_ = nullptr;
 }

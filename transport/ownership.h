@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include "absl/base/attributes.h"
 
@@ -50,8 +51,8 @@ struct Hold {
 // A buffer of received data, with a reference count. Links create the buffers. Applications only
 // use Lease.
 //
-// Threads: Ref and Unref can be called on any thread, ChargeTo only on the thread of the event
-// loop. Free runs on the thread that calls the last Unref.
+// Threads: Ref and Unref can be called on any thread, ChargeTo and Keep only on the thread of the
+// event loop. Free runs on the thread that calls the last Unref.
 class ReceiveBuffer {
  public:
   void Ref() { refs_.fetch_add(1, std::memory_order_relaxed); }
@@ -69,6 +70,9 @@ class ReceiveBuffer {
   // Charges held_bytes() to `account` until the last reference is released. Only the first call
   // has an effect. REQUIRES: the caller has a reference.
   void ChargeTo(const std::shared_ptr<ReceiveAccount>& account);
+  // Like ChargeTo, but also keeps `memory` until the charge ends, and charges `bytes` for it.
+  void Keep(const std::shared_ptr<ReceiveAccount>& account,
+            const std::shared_ptr<const void>& memory, size_t bytes);
   // Ends the charge of a buffer that its link uses again. REQUIRES: !shared().
   void EndCharge() {
     if (account_ != nullptr) Uncharge();
@@ -90,14 +94,15 @@ class ReceiveBuffer {
   std::atomic<uint32_t> refs_{1};
   std::shared_ptr<ReceiveAccount> account_;
   size_t charged_bytes_ = 0;
+  std::vector<std::shared_ptr<const void>> kept_;  // Empty without `account_`.
 };
 
-// Keeps the data of a received message. Empty if the message has no payload.
+// Keeps a received message. Empty if the MessageView refers to nothing outside of itself.
 //
-// The data to which a MessageView refers is valid while the Lease or a Share of it exists. A Lease
-// can be released on any thread at any time, even after the peer or the transport has gone. The
-// memory counts towards the limit of the peer (Options::leased_bytes_max). Data that must be kept
-// for long should therefore be copied.
+// The arrays and the bytes to which a MessageView refers are valid while the Lease or a Share of it
+// exists. A Lease can be released on any thread at any time, even after the peer or the transport
+// has gone. The memory counts towards the limit of the peer (Options::leased_bytes_max). Data that
+// must be kept for long should therefore be copied.
 class Lease {
  public:
   Lease() = default;

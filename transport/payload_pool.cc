@@ -102,22 +102,13 @@ void PayloadPool::Free(char* buffer) {
   HAWSER_CHECK(header->pool == this);
   MutexLock lock(&mu_);
   // The pool would otherwise give this buffer to two later callers.
-  HAWSER_CHECK(header->is_allocated && "a buffer was freed twice; use HoldFor for only one Send");
+  HAWSER_CHECK(header->is_allocated && "a buffer was freed twice");
   header->is_allocated = false;
   --outstanding_;
   std::vector<Header*>& free = free_[header->size_class];
   const size_t place = InArena(header) ? free.size() : FreeOutside(header->size_class);
   free.push_back(header);
   std::swap(free[place], free.back());
-}
-
-Hold PayloadPool::HoldFor(char* buffer) {
-  HAWSER_CHECK(Header::Of(buffer)->pool == this);
-  return {[](void* argument) {
-            char* held = static_cast<char*>(argument);
-            Header::Of(held)->pool->Free(held);
-          },
-          buffer};
 }
 
 }  // namespace hawser

@@ -16,7 +16,8 @@ namespace hawser {
 // Allocates buffers for the data of entries.
 //
 // If this node has RDMA, the first rdma_pool_bytes of the pool are registered with the NIC.
-// Messages that are sent from there with HoldFor() are not copied, unless the link encrypts. The
+// Messages that are sent from there with a Hold are not copied, unless the link encrypts. Call Free
+// when the Holds of all messages that refer to a buffer were released. The
 // rest of the pool is ordinary memory, from which gRPC links can send without copying as well.
 // Buffers have powers of two as sizes, from 4 KiB to 1 MiB, and are reused.
 //
@@ -46,11 +47,6 @@ class PayloadPool {
   // Allocates `bytes` bytes of contiguous memory, from which buffers are taken first, and returns
   // it. Returns an empty span if there is no memory. Can be called once, before Allocate.
   absl::Span<char> MakeArena(size_t bytes);
-
-  // Returns a Hold that frees `buffer` when its message was sent, so only one accepted Send may get
-  // such a Hold. A buffer that goes to several peers, or that the log keeps, needs Holds that count
-  // its references, the last of which calls Free.
-  Hold HoldFor(char* buffer);
 
  private:
   struct Header;

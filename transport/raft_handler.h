@@ -45,10 +45,9 @@ class RaftHandler {
  public:
   virtual ~RaftHandler() = default;
 
-  // Handles a message from `from`. `message` and its arrays, such as `entries`, are valid only
-  // during the call, even if you copy the struct. To keep the message, make an OwnedMessage of it.
-  // `lease` alone keeps only the bytes to which its string_views refer. After OnMessage has
-  // returned, the message is acknowledged to its sender.
+  // Handles a message from `from`. To keep the message beyond the call, keep a copy of `message`
+  // and `lease`, as OwnedMessage does. After OnMessage has returned, the message is acknowledged to
+  // its sender.
   virtual void OnMessage(NodeId from, GroupId group, const MessageView& message, Lease lease) = 0;
 
   // Reports that messages to `node` were lost, or that the connection to it was lost. `report`

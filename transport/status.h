@@ -120,7 +120,6 @@ struct RdmaPathStatus {
 struct SnapshotCounts {
   uint64_t handled = 0;  // The peer has the whole content.
   uint64_t failed = 0;
-  uint64_t too_large = 0;  // Always 0: every version accepts snapshots of any size.
 };
 
 // What the messages between this node and a peer say about the log of a Raft group. Everything is 0

@@ -305,7 +305,7 @@ absl::Status Transport::PinLink(NodeId node, LinkKind link) {
 absl::Status Transport::MeasureLinks(NodeId node) { return impl_->node.MeasureLinks(node); }
 
 absl::Status Transport::AddConnection(const HandedConnection& connection) {
-  return impl_->links.grpc->handover()->AddConnection(connection);
+  return impl_->links.grpc->handover()->AddConnection(impl_->options, connection);
 }
 
 void Transport::FailDial(uint64_t dial, absl::string_view reason, absl::string_view refused_by) {
@@ -341,6 +341,10 @@ void Transport::SetRaftView(RaftView view) {
 }
 
 void Transport::ShareStatus(std::string status) { impl_->node.ShareStatus(std::move(status)); }
+
+void Transport::WatchConnections(std::function<void(NodeId, LinkKind, bool)> on_connected) {
+  impl_->node.core().WatchConnections(std::move(on_connected));
+}
 
 CallId Transport::Call(NodeId node, absl::string_view endpoint, absl::string_view request,
                        absl::Time deadline, CallDone done, Lane lane) {

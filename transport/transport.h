@@ -19,6 +19,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -127,8 +128,9 @@ class Transport {
 
   // Makes `node` a peer and connects to it. The `addresses` ("host:port", or see
   // kAppAddressPrefix) are tried in turn. If there are none, only the peer can connect.
-  // Errors: InvalidArgument (`node` is 0 or this node, or an address is malformed), AlreadyExists,
-  // ResourceExhausted (there are peers_max peers), FailedPrecondition (the transport has stopped).
+  // Errors: InvalidArgument (`node` is 0 or this node, or an address is malformed or does not suit
+  // the options), AlreadyExists, ResourceExhausted (there are peers_max peers), FailedPrecondition
+  // (the transport has stopped).
   absl::Status AddPeer(NodeId node, std::vector<std::string> addresses);
 
   // Changes the addresses of `node`, and ends a drain (see DrainPeer). Does not interrupt an
@@ -155,8 +157,8 @@ class Transport {
 
   // Sends messages to `node` on links of the kind `link` whenever there is one. With kNone, the
   // transport chooses the link again (docs/failover.md).
-  // Errors: NotFound, InvalidArgument (`link` is not a kind that can be selected),
-  // FailedPrecondition (this node cannot use such links, or the transport has stopped).
+  // Errors: NotFound, FailedPrecondition (this node cannot use such links, or the transport has
+  // stopped).
   absl::Status PinLink(NodeId node, LinkKind link);
 
   // Measures the links to `node`: the shortest round trip, the bandwidth of short bursts, and the
@@ -177,12 +179,12 @@ class Transport {
   // --- Connections of the application (docs/connections.md) ---
 
   // Takes a connection that the application has accepted, or has made for RaftHandler::OnDial. The
-  // transport adds no TLS and believes the node id that the other end states, so the application
-  // decides who may connect. Takes ownership of the descriptors, also after an error, and closes a
+  // transport adds no TLS, so the application decides who may connect, and as which node
+  // (HandedConnection::node). Takes ownership of the descriptors, also after an error, and closes a
   // dialed connection that it no longer needs. The dialing end sends first, and begins with the
-  // byte 'P'. Errors: InvalidArgument (`socket` is no stream socket), Unavailable (it is not
-  // connected), ResourceExhausted (1024 connections wait for the event loop), FailedPrecondition
-  // (the transport has stopped). An error also ends the dial.
+  // byte 'P'. Errors: InvalidArgument (`socket` is no stream socket, or listen_address is "auto"),
+  // Unavailable (it is not connected), ResourceExhausted (1024 connections wait for the event
+  // loop), FailedPrecondition (the transport has stopped). An error also ends the dial.
   absl::Status AddConnection(const HandedConnection& connection);
 
   // Ends a dial of RaftHandler::OnDial without a connection. `reason` appears in the log and the
@@ -411,12 +413,6 @@ class Transport {
   // Errors: those of AddPeer, except AlreadyExists.
   absl::Status SetPeerOnDemand(NodeId node, std::vector<std::string> addresses);
 
-  // Calls `send`, which can call Send any number of times, and sends these messages before it
-  // returns, instead of in the next Poll. Returns false without calling `send` if another thread
-  // uses the event loop or waits for it, or if the mode is not LoopMode::kPoll. Then call Send:
-  // that thread sends the messages. Callbacks other than OnMessage can run.
-  bool SendTogether(absl::FunctionRef<void()> send);
-
   // Returns how many bytes of payload fit into a message with `entries` entries to `node`, or -1 if
   // that is too many entries. The payload is all data, contexts and unknown fields. A call or
   // response is one entry, whose payload includes the name of the endpoint. Applies the limits of
@@ -442,32 +438,22 @@ class Transport {
   //   them stall.
   MemoryCharge Charge(NodeId node, GroupId group, uint64_t bytes);
 
-  // Counts a message to `node` that the application has refused itself, for example because its own
-  // queue is full, like one that Send has refused (PeerStatus::refused). `reason` must be one of
-  // SendRefusal().
-  void CountRefused(NodeId node, SendResult reason);
-
-  // Inside RaftHandler::OnMessage, reports that the application has no memory for the message. The
-  // message is not acknowledged, its link is closed with CloseReason::kResourceExhausted, and the
-  // sender's OnUnreachable reports the loss. Has no effect elsewhere.
-  //
-  // After a message of over 128 KiB, the sender loses messages of that size as
-  // LossReason::kOverPeerLimit for at least a second, and until this node has memory for two
-  // copies. With Options::merge_runs, the whole run is rejected.
-  void RejectMessage();
-
   // Gives the admin server the view of a Raft that also has its stock transport, until the next
   // call. The verdict then counts its members instead of those of SetMembers, unless the node has
   // several groups. Affects neither connections nor elections.
   void SetRaftView(RaftView view);
 
-  // Lets the peers of this node read `status`, until the next call. A peer reads it by calling the
-  // endpoint kStatusEndpoint with an empty request. admin::AdminServer uses this.
-  void ShareStatus(std::string status);
-
  private:
+  friend class AdapterApi;
   struct Impl;
   explicit Transport(std::unique_ptr<Impl> impl);
+
+  // AdapterApi describes these methods.
+  bool SendTogether(absl::FunctionRef<void()> send);
+  void CountRefused(NodeId node, SendResult reason);
+  void RejectMessage();
+  void ShareStatus(std::string status);
+  void WatchConnections(std::function<void(NodeId, LinkKind, bool)> on_connected);
 
   std::unique_ptr<Impl> impl_;
 };

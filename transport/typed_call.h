@@ -44,14 +44,21 @@ template <typename Response>
 using TypedDone = absl::AnyInvocable<void(CallStatus status, absl::string_view text,
                                           const Response& response) &&>;
 
-// Calls an endpoint like Transport::Call. If the response cannot be parsed, the call ends with
-// kServerError.
+// Calls an endpoint like Transport::Call. If the request cannot be serialized, the call ends with
+// kNotSent. If the response cannot be parsed, it ends with kServerError.
 template <typename Response, typename Request>
 CallId CallTyped(Transport* transport, NodeId node, absl::string_view endpoint,
                  const Request& request, absl::Time deadline, TypedDone<Response> done,
                  Lane lane = Lane::kAppend) {
   std::string bytes;
-  request.SerializeToString(&bytes);
+  if (!request.SerializeToString(&bytes)) {
+    // The transport refuses an empty endpoint, and reports that on the usual thread.
+    return transport->Call(node, /*endpoint=*/"", /*request=*/"", deadline,
+                           [done = std::move(done)](const CallResult& result) mutable {
+                             std::move(done)(result.status, "the request cannot be serialized",
+                                             Response());
+                           });
+  }
   return transport->Call(
       node, endpoint, bytes, deadline,
       [done = std::move(done)](CallResult result) mutable {

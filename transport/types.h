@@ -14,8 +14,8 @@ using NodeId = uint64_t;
 // Identifies a Raft group. Can be any number; applications with one group use 0.
 using GroupId = uint64_t;
 
-// The kind of connection that a link uses. kFake exists only in tests.
-enum class LinkKind : uint8_t { kNone, kGrpc, kRdma, kFake };
+// The kind of connection that a link uses.
+enum class LinkKind : uint8_t { kNone, kGrpc, kRdma };
 
 const char* LinkKindName(LinkKind kind);
 

@@ -9,7 +9,8 @@
 namespace hawser {
 
 ConfirmedReader::ConfirmedReader(int fd, absl::Duration patience)
-    : descriptor_(ReadDescriptor(fd, /*executor=*/nullptr)), patience_(patience) {}
+    : descriptor_(ReadUntilConfirmed(fd, [this](uint64_t /*bytes*/) { return Check(0); })),
+      patience_(patience) {}
 
 void ConfirmedReader::Confirm(uint64_t bytes) {
   MutexLock lock(&mu_);
@@ -18,9 +19,10 @@ void ConfirmedReader::Confirm(uint64_t bytes) {
 }
 
 void ConfirmedReader::Read(Done done) {
-  // `done` keeps this object. The function runs on the descriptor's own thread, so it may wait.
+  // `done` keeps this object.
   descriptor_->Read([this, done = std::move(done)](absl::StatusOr<ContentSegment> segment) mutable {
-    absl::Status status = segment.ok() ? Check(segment->bytes.size()) : segment.status();
+    absl::Status status = segment.status();
+    if (status.ok() && !segment->bytes.empty()) status = Check(segment->bytes.size());
     if (status.ok()) return std::move(done)(std::move(segment));
     if (segment.ok() && !segment->hold.empty()) segment->hold.release(segment->hold.argument);
     std::move(done)(std::move(status));

@@ -25,7 +25,7 @@ class ContentCaller::Call : public std::enable_shared_from_this<Call> {
       : caller_(caller),
         transport_(caller->transport_),
         id_(id),
-        confirmed_(std::exchange(request.confirmed, nullptr)),
+        confirmed_(request.content),
         request_(std::move(request)) {}
 
   void Start();
@@ -47,7 +47,7 @@ class ContentCaller::Call : public std::enable_shared_from_this<Call> {
   void Lose(CallResult result);
   void End(CallResult result);
 
-  // compat_file_caller.cc
+  // file_caller.cc
   // Makes a call that fails in any case. A program without kFileCallEndpoint must not get the
   // content, because it would pass the snapshot to its Raft.
   void AskForFile();

@@ -1,7 +1,7 @@
 #ifndef HAWSER_ADAPTERS_C_CONTENT_CALLER_H_
 #define HAWSER_ADAPTERS_C_CONTENT_CALLER_H_
 
-// Makes the transfers of hawser_start_content and hawser_call_with_content.
+// Makes the transfers of hawser_start_content.
 
 #include <atomic>
 #include <cstdint>
@@ -28,8 +28,7 @@ class ContentCaller {
     // If this is not null, the content is that of this MsgSnap. Must be valid during Start.
     const MessageView* snapshot = nullptr;
     GroupId group = 0;  // Of the snapshot.
-    std::shared_ptr<ContentReader> content;
-    std::shared_ptr<ConfirmedReader> confirmed;  // Equal to `content`, or null.
+    std::shared_ptr<ConfirmedReader> content;
     ContentTimeouts timeouts;
     // Runs on any thread, with the response of the peer's program or an error. `content_lost` is
     // true if the error is that of the transfer.
@@ -43,7 +42,7 @@ class ContentCaller {
   CallId NewId() { return ++last_id_; }
   // Starts a call whose `id` is a result of NewId.
   void Start(CallId id, Request request);
-  // Confirms the size of the content. Returns false if no such call has a ConfirmedReader.
+  // Confirms the size of the content. Returns false if there is no such call, or if it has ended.
   bool Confirm(CallId id, uint64_t bytes);
   // Cancels a call of Start. Returns false if there is no such call.
   bool Cancel(CallId id);

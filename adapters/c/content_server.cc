@@ -8,6 +8,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "adapters/c/content_protocol.h"
+#include "adapters/c/file_call.h"
 
 namespace hawser {
 namespace {
@@ -114,19 +115,18 @@ class RequestWriter final : public ContentWriter {
 }  // namespace
 
 absl::Status ContentServer::Register(const NodeOptions& options, Transport* transport) {
-  EndpointOptions for_all;
-  for_all.provisional = true;
-  for_all.log_slow_calls = false;
   endpoints_ = options.endpoints;
+  joining_endpoints_ = options.joining_endpoints;
   for (const std::string& name : options.content_endpoints) {
     const auto handle = [this, name](const Caller& caller, absl::string_view header) {
       return OnStream(caller.node, name, header);
     };
-    absl::Status status = transport->RegisterContentEndpoint(name, handle, for_all);
+    absl::Status status =
+        transport->RegisterContentEndpoint(name, handle, options.OptionsOfEndpoint(name));
     if (!status.ok()) return status;
     endpoints_.push_back(name);
   }
-  return RegisterFileCalls(for_all, transport);
+  return RegisterFileCalls(options.OptionsOfEndpoint(kFileCallEndpoint), transport);
 }
 
 absl::StatusOr<CallContent> ContentServer::OnStream(NodeId from, const std::string& endpoint,

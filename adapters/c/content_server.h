@@ -44,17 +44,18 @@ class ContentServer {
   void AddCall(NodeId from, absl::string_view endpoint, absl::string_view request,
                ContentDescriptor content, CallResponder responder);
 
-  // compat_file_server.cc
-  absl::Status RegisterFileCalls(const EndpointOptions& for_all, Transport* transport);
+  // file_server.cc
+  absl::Status RegisterFileCalls(EndpointOptions options, Transport* transport);
   // Takes over the file at `path`, in place of an earlier one of the same node. Any thread.
   void KeepFile(NodeId from, uint64_t number, const std::string& path);
   // Returns an empty descriptor if there is no such file.
   ContentDescriptor TakeFile(NodeId from, uint64_t number);
-  void OnFileCall(NodeId from, absl::string_view bytes, CallResponder responder);
+  void OnFileCall(const Caller& caller, absl::string_view bytes, CallResponder responder);
 
   OpenCalls* const calls_;
   RecordWriter* const writer_;
   std::vector<std::string> endpoints_;  // With and without content.
+  std::vector<std::string> joining_endpoints_;
   Mutex mu_;
   absl::flat_hash_map<NodeId, File> files_ ABSL_GUARDED_BY(mu_);
 };

@@ -6,7 +6,6 @@
 #include <cstddef>
 #include <cstring>
 #include <memory>
-#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -68,31 +67,6 @@ int64_t RefuseAll(char* records, size_t bytes) {
   return refused;
 }
 
-// Implements hawser_send_snapshot and hawser_send_snapshot_bytes.
-int SendSnapshot(hawser_node* handle, const void* record, int fd, std::optional<uint64_t> bytes) {
-  const NodeUse node(handle);
-  if (node.valid()) return node->SendSnapshot(record, fd, bytes);
-  if (fd >= 0) close(fd);
-  return -1;
-}
-
-// Calls `start(node, record)` if there are both, and closes `fd` otherwise. Writes the result into
-// the record, and returns it.
-template <typename Start>
-int StartTransfer(hawser_node* handle, void* record, int fd, Start start) {
-  const NodeUse node(handle);
-  auto* const bytes = static_cast<char*>(record);
-  uint16_t result = bytes == nullptr ? HAWSER_MALFORMED : HAWSER_STOPPED;
-  if (bytes != nullptr && node.valid()) {
-    result = start(node, bytes);
-  } else if (fd >= 0) {
-    close(fd);
-  }
-  if (bytes == nullptr) return result;
-  std::memcpy(bytes + offsetof(hawser_record, result), &result, sizeof(result));
-  return result;
-}
-
 void CloseSockets(const hawser::HandedConnection& connection) {
   if (connection.socket >= 0) close(connection.socket);
   if (connection.network_socket >= 0 && connection.network_socket != connection.socket) {
@@ -105,6 +79,22 @@ absl::Status AddConnection(hawser_node* handle, const hawser::HandedConnection& 
   if (node.valid()) return node->transport()->AddConnection(connection);
   CloseSockets(connection);
   return absl::NotFoundError(kNoNode);
+}
+
+// Ends a connection that cannot be added, and its dial.
+absl::Status RefuseConnection(hawser_node* handle, const hawser::HandedConnection& connection,
+                              const char* reason) {
+  CloseSockets(connection);
+  hawser_fail_dial(handle, connection.dial, reason, /*refused_by=*/nullptr);
+  return absl::InvalidArgumentError(reason);
+}
+
+// Adds `connection`, whose bytes pass `layer`.
+absl::Status AddLayeredConnection(hawser_node* handle, hawser::HandedConnection connection,
+                                  const hawser_layer* layer) {
+  connection.layer = hawser::CLayer::Create(layer);
+  if (connection.layer != nullptr) return AddConnection(handle, connection);
+  return RefuseConnection(handle, connection, "the layer or one of its functions is NULL");
 }
 
 hawser::GroupMember GroupMemberOf(const hawser_member& member) {
@@ -171,15 +161,26 @@ int hawser_add_layered_connection(hawser_node* handle, uint64_t dial, int fd, in
                                   const char* remote_address, const hawser_layer* layer,
                                   char* error, size_t error_bytes) {
   const std::string remote(absl::NullSafeStringView(remote_address));
-  const hawser::HandedConnection connection = {dial, fd, network_fd, remote,
-                                               hawser::CLayer::Create(layer)};
-  if (connection.layer != nullptr) {
-    return ReturnError(AddConnection(handle, connection), error, error_bytes);
+  return ReturnError(AddLayeredConnection(handle, {dial, fd, network_fd, remote}, layer), error,
+                     error_bytes);
+}
+
+int hawser_add_proven_connection(hawser_node* handle, uint64_t peer, int fd, int network_fd,
+                                 const char* remote_address, const hawser_layer* layer, char* error,
+                                 size_t error_bytes) {
+  const std::string remote(absl::NullSafeStringView(remote_address));
+  hawser::HandedConnection connection = {/*dial=*/0, fd, network_fd, remote};
+  connection.node = peer;
+  absl::Status status;
+  if (peer == 0) {
+    connection.layer = hawser::CLayer::Create(layer);  // Calls `close` when it is released.
+    status = RefuseConnection(handle, connection, "the proven id is 0");
+  } else if (layer == nullptr) {
+    status = AddConnection(handle, connection);
+  } else {
+    status = AddLayeredConnection(handle, connection, layer);
   }
-  constexpr char kIncomplete[] = "the layer or one of its functions is NULL";
-  CloseSockets(connection);
-  hawser_fail_dial(handle, dial, kIncomplete, /*refused_by=*/nullptr);
-  return ReturnError(absl::InvalidArgumentError(kIncomplete), error, error_bytes);
+  return ReturnError(status, error, error_bytes);
 }
 
 void hawser_fail_dial(hawser_node* handle, uint64_t dial, const char* text,
@@ -204,27 +205,19 @@ int64_t hawser_send(hawser_node* handle, void* records, size_t bytes) {
   return node.valid() ? node->Send(first, bytes) : RefuseAll(first, bytes);
 }
 
-int hawser_send_snapshot(hawser_node* node, const void* record, int fd) {
-  return SendSnapshot(node, record, fd, std::nullopt);
-}
-
-int hawser_send_snapshot_bytes(hawser_node* node, const void* record, int fd, uint64_t bytes) {
-  return SendSnapshot(node, record, fd, bytes);
-}
-
-int hawser_call_with_content(hawser_node* handle, void* record, int fd, int64_t bytes,
-                             uint32_t stall_ms) {
-  const auto size = bytes < 0 ? std::nullopt : std::optional<uint64_t>(bytes);
-  return StartTransfer(handle, record, fd, [&](const NodeUse& node, char* call) {
-    return node->CallWithContent(call, fd, size, stall_ms);
-  });
-}
-
 int hawser_start_content(hawser_node* handle, void* record, int fd, uint32_t stall_ms,
                          uint64_t* id) {
-  return StartTransfer(handle, record, fd, [&](const NodeUse& node, char* transfer) {
-    return node->StartContent(transfer, fd, stall_ms, id);
-  });
+  const NodeUse node(handle);
+  auto* const bytes = static_cast<char*>(record);
+  uint16_t result = bytes == nullptr ? HAWSER_MALFORMED : HAWSER_STOPPED;
+  if (bytes != nullptr && node.valid()) {
+    result = node->StartContent(bytes, fd, stall_ms, id);
+  } else if (fd >= 0) {
+    close(fd);
+  }
+  if (bytes == nullptr) return result;
+  std::memcpy(bytes + offsetof(hawser_record, result), &result, sizeof(result));
+  return result;
 }
 
 int hawser_finish_content(hawser_node* handle, uint64_t id, uint64_t bytes) {

@@ -38,7 +38,7 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
-/* The version of this header, as major * 10000 + minor * 100 + patch. Version 0.1 lacks it. */
+/* The version of this header, as major * 10000 + minor * 100 + patch. */
 #define HAWSER_VERSION_NUMBER 305
 
 #ifdef __cplusplus
@@ -48,7 +48,9 @@ extern "C" {
 /* The kinds of records. hawser_send accepts messages, calls, responses and cancellations. */
 enum {
   HAWSER_MESSAGE = 1,          /* A hawser_message. */
-  HAWSER_CONNECTED = 2,        /* `node` is connected, or uses another link. `text` has its kind. */
+  HAWSER_CONNECTED = 2,        /* `node` is connected, or uses another link. `text` has its kind.
+                                * `messages` is 1 if `node` has dialed the gRPC link, otherwise 0.
+                                * The record is repeated when that changes. */
   HAWSER_DISCONNECTED = 3,     /* `node` is disconnected. `text` has the reason. */
   HAWSER_UNREACHABLE = 4,      /* Messages of `group` to `node` or the connection were lost. */
   HAWSER_SNAPSHOT_HANDLED = 5, /* `node` has handled a MsgSnap of `group`. */
@@ -168,7 +170,6 @@ enum { HAWSER_LANE_NORMAL = 0, HAWSER_LANE_URGENT = 1, HAWSER_LANE_BULK = 2 };
  * In a record that is received, `result` is the reason that the text has in words, or 0:
  * - HAWSER_DISCONNECTED and HAWSER_REFUSED: HAWSER_REASON_PEER_STOP, ...
  * - HAWSER_UNREACHABLE with lost messages: HAWSER_LOSS_LINK_LOST, ...
- * - HAWSER_UNREACHABLE for hawser_send_snapshot: HAWSER_CALL_CANCELLED, ...
  * - HAWSER_RESPONSE with HAWSER_CALL_NOT_SENT, if a message would have been refused as well:
  *   HAWSER_UNKNOWN_PEER, HAWSER_QUEUE_BYTES, ...
  * Test the number in `result`. The texts are for people, and can change. */
@@ -296,8 +297,9 @@ typedef struct hawser_node hawser_node;
  * commas. Two more options start an admin server (docs/operating.md): admin_address for hawserctl,
  * and admin_http_address for the status page. snapshot_directory is a directory for snapshots of
  * other nodes; without it, they are refused. The node creates the directory if it is missing, and
- * never deletes a complete snapshot. `endpoints` are the names under which this node can
- * be called. Returns NULL if an option is invalid, or if the address cannot be used.
+ * never deletes a complete snapshot. `endpoints` are the names under which peers can call this
+ * node. Other nodes, such as one that joins or a former member, can call only those that are also
+ * in `joining_endpoints`. Returns NULL if an option is invalid, or if the address cannot be used.
  *
  * Lines that begin with # are comments. If a name has several lines, the last one counts.
  *
@@ -345,8 +347,9 @@ int hawser_set_peer_on_demand(hawser_node* node, uint64_t peer, const char* addr
 int hawser_remove_peer(hawser_node* node, uint64_t peer);
 
 /* Hands the node a connected stream socket: one that the program has made for the HAWSER_DIAL
- * `dial`, or has accepted (`dial` is 0). The node adds no TLS and believes the node id that the
- * other end states, so the program decides who may connect (docs/connections.md).
+ * `dial`, or has accepted (`dial` is 0). The node adds no TLS, so the program decides who may
+ * connect (docs/connections.md). The other end of an accepted connection can claim any id, unless
+ * the program uses hawser_add_proven_connection. The option listen_address must be set.
  *
  * If `fd` is one end of a socketpair, and the program copies the bytes of the other end, then
  * `network_fd` is a duplicate of the TCP socket, whose state shows outages and queues in the
@@ -377,6 +380,13 @@ typedef struct hawser_layer {
 int hawser_add_layered_connection(hawser_node* node, uint64_t dial, int fd, int network_fd,
                                   const char* remote_address, const hawser_layer* layer,
                                   char* error, size_t error_bytes);
+
+/* Like hawser_add_layered_connection, or hawser_add_connection if `layer` is NULL, for an accepted
+ * connection whose other end has proven to the program that it is the node `peer`. The connection
+ * is closed if the other end claims another id. Returns -1 if `peer` is 0. */
+int hawser_add_proven_connection(hawser_node* node, uint64_t peer, int fd, int network_fd,
+                                 const char* remote_address, const hawser_layer* layer, char* error,
+                                 size_t error_bytes);
 
 /* Ends the HAWSER_DIAL `dial` without a connection. `text` has the reason. If the TCP connection
  * itself was refused, `refused_by` is the "IP:port" that has refused it, which can be evidence for
@@ -411,62 +421,6 @@ void hawser_set_removed(hawser_node* node, const uint64_t* nodes, size_t count);
  * it fits into a message. */
 int64_t hawser_send(hawser_node* node, void* records, size_t bytes);
 
-/* Sends the MsgSnap in `record`, which has no snapshot data, and as its data the next `bytes` bytes
- * of the file descriptor `fd`, which can be a file or a pipe. The transfer succeeds only if `fd`
- * ends after exactly `bytes` bytes, so the writer of a pipe must close its end. A file must not
- * change until the transfer has ended; to write a new snapshot, write another file and rename it.
- *
- * There is no limit for the size, and other messages overtake the snapshot. Closes `fd` in any
- * case. HAWSER_SNAPSHOT_HANDLED reports success. HAWSER_UNREACHABLE with `snapshot` reports a
- * failure, and `text` has the reason. Returns 0, or -1 if the record is not a MsgSnap or `fd` is
- * negative.
- *
- * Report only the result of the latest snapshot for a node to the Raft, which otherwise replaces
- * the running one repeatedly. These records name no snapshot, so prefer hawser_start_content.
- *
- * If the source of the snapshot fails, send a HAWSER_CANCEL before closing the pipe. A source that
- * stalls holds up only its own snapshot. The transfer fails if the peer is away for a minute.
- *
- * The peer needs the option snapshot_directory, where its HAWSER_SNAPSHOT_FILE has a file. */
-int hawser_send_snapshot_bytes(hawser_node* node, const void* record, int fd, uint64_t bytes);
-
-/* Deprecated: use hawser_start_content. Like hawser_send_snapshot_bytes, but sends everything that
- * can be read from `fd`. If the writer of a pipe dies or has an error, the peer therefore gets an
- * incomplete snapshot, and HAWSER_SNAPSHOT_HANDLED reports success. Logs a warning if `fd` is a
- * pipe or a socket. */
-int hawser_send_snapshot(hawser_node* node, const void* record, int fd);
-
-/* Makes the HAWSER_CALL in `record`, with everything that can be read from `fd` as its content.
- * `fd` is a file, a pipe or a socket, and is closed in any case. If `bytes` is not negative, the
- * call fails unless the content has exactly this size. Otherwise, the end of a pipe is the end of
- * the content even if its writer has died, and a warning is logged: use hawser_start_content.
- *
- * Writes `id` and `result` into the record like hawser_send, and returns `result`. After
- * HAWSER_ACCEPTED, exactly one HAWSER_RESPONSE follows, with what the program of the peer responds.
- * If the transfer of the content fails instead, `result` of the response is HAWSER_CONTENT_LOST.
- * Other messages overtake the content, and it continues after a lost link.
- *
- * The call ends with HAWSER_CALL_DEADLINE_EXCEEDED if no content has moved for `stall_ms`, whether
- * because of the source, the network or the reader, or if there is no response `timeout_ms` after
- * the peer has all content. 0 means no limit, except that the peer can be away for only a minute.
- *
- * If the endpoint is not among the content_endpoints of the peer, or the request has over 1 MiB,
- * the content goes through a file in the peer's snapshot_directory. Only one such call to the peer
- * can be made at a time. A peer that sets content_endpoints, even to an empty list, gets it as a
- * HAWSER_CONTENT_CALL for any of its endpoints, once the file is complete. If the peer's
- * `endpoints` contain "hawser.data", it gets such calls for every name of up to 255 bytes.
- *
- * A drain of the stream ends the call, and refuses the request that would notify the peer. The peer
- * can therefore wait up to a minute for the rest of the content. The caller repeats that request
- * during the minute, so that the wait ends as soon as the stream is resumed. The status counts each
- * repetition as a refused send.
- *
- * Content moves in steps of 120 KiB. The peer gives up if it hears nothing of the call for
- * `stall_ms`, but at least 0.5 s and at most a minute. Up to 64 snapshots and calls with content
- * can run to one peer, and up to 256 calls with content can wait for the response of a node. */
-int hawser_call_with_content(hawser_node* node, void* record, int fd, int64_t bytes,
-                             uint32_t stall_ms);
-
 /* Starts a transfer whose content is read from `fd`, which is a file, a pipe or a socket, and is
  * closed in any case. `record` is a HAWSER_CALL, or a HAWSER_MESSAGE with a MsgSnap.
  * The end of `fd` proves nothing: the receiver gets the content as complete only after
@@ -483,9 +437,30 @@ int hawser_call_with_content(hawser_node* node, void* record, int fd, int64_t by
  * `result` of the response is HAWSER_CONTENT_LOST. A HAWSER_CANCEL with the id cancels exactly this
  * transfer.
  *
- * A call arrives and ends as described for hawser_call_with_content, which also explains
- * `stall_ms`. A snapshot arrives as a HAWSER_SNAPSHOT_FILE, and its response has no tag and no
- * data except the text of an error.
+ * There is no limit for the size. Other messages overtake the content, and it continues after a
+ * lost link. The transfer ends with HAWSER_CALL_DEADLINE_EXCEEDED if no content has moved for
+ * `stall_ms`, whether because of the source, the network or the reader, or if a call has no
+ * response `timeout_ms` after the peer has all content. 0 means no limit, except that the peer can
+ * be away for only a minute. Content moves in steps of 120 KiB. The peer gives up if it hears
+ * nothing of a call for `stall_ms`, but at least 0.5 s and at most a minute. Up to 64 transfers can
+ * run to one peer, and up to 256 calls with content can wait for the response of a node.
+ *
+ * The response to a call has what the program of the peer responds. If the endpoint is not among
+ * the content_endpoints of the peer, or the request has over 1 MiB, the content goes through a file
+ * in the peer's snapshot_directory. Only one such call to the peer can be made at a time. A peer
+ * that sets content_endpoints, even to an empty list, gets it as a HAWSER_CONTENT_CALL for any of
+ * its endpoints, once the file is complete. If the peer's `endpoints` contain "hawser.data", it
+ * gets such calls for every name of up to 255 bytes.
+ *
+ * A drain of the stream ends the call, and refuses the request that would notify the peer. The peer
+ * can therefore wait up to a minute for the rest of the content. The caller repeats that request
+ * during the minute, so that the wait ends as soon as the stream is resumed. The status counts each
+ * repetition as a refused send.
+ *
+ * The record of a snapshot has no snapshot data. The snapshot arrives as a HAWSER_SNAPSHOT_FILE,
+ * for which the peer needs the option snapshot_directory. Its response has no tag and no data
+ * except the text of an error. Report only the result of the latest snapshot for a node to the
+ * Raft, which otherwise replaces the running one repeatedly.
  *
  * A successful response to a snapshot, like HAWSER_SNAPSHOT_HANDLED, means that the peer has it,
  * but not that it is installed. Ask the peer with a call before reporting success to the Raft
@@ -518,8 +493,7 @@ int hawser_open_content(hawser_node* node, uint64_t id);
 /* Returns 1 if the source of the HAWSER_CONTENT_CALL `id` has finished with exactly `bytes` bytes
  * and the checksum is right, otherwise 0. Call it with the number of bytes that were read, after
  * `read` has returned 0. Never blocks. The result stays available after the response, for the last
- * 1024 calls. A caller that uses hawser_call_with_content without a size finishes its content by
- * closing the pipe, which also happens if its writer dies. */
+ * 1024 calls. */
 int hawser_content_complete(hawser_node* node, uint64_t id, uint64_t bytes);
 
 /* Checks the options against the lease of the Raft's leader, which is 0 if there is none. Returns 0

@@ -9,6 +9,7 @@
 #include "absl/time/clock.h"
 #include "base/detached_thread.h"
 #include "base/large_blocks.h"
+#include "transport/internal/adapter_api.h"
 
 namespace hawser {
 namespace {
@@ -77,7 +78,12 @@ absl::Status CNode::Start(const NodeOptions& options) {
   if (!transport.ok()) return transport.status();
   transport_ = *std::move(transport);
   writer_.SetWake([this] { transport_->Wake(); });
-  writer_.SetReject([this] { transport_->RejectMessage(); });
+  writer_.SetReject([this] { AdapterApi(transport_.get()).RejectMessage(); });
+  AdapterApi(transport_.get())
+      .WatchConnections([this](NodeId node, LinkKind link, bool dialed_by_peer) {
+        writer_.Add(EventRecord(HAWSER_CONNECTED, node, 0, dialed_by_peer ? 1 : 0, false,
+                                LinkKindName(link)));
+      });
   content_caller_.emplace(transport_.get(), options.transport.node_id);
   if (absl::Status status = RegisterEndpoints(options); !status.ok()) return status;
   if (absl::Status status = transport_->Start(); !status.ok() || !options.has_admin) return status;

@@ -53,8 +53,6 @@ class CNode {
 
   void Stop(absl::Duration patience);
   int64_t Send(char* records, size_t bytes);
-  int SendSnapshot(const void* record, int fd, std::optional<uint64_t> bytes);
-  uint16_t CallWithContent(char* record, int fd, std::optional<uint64_t> bytes, uint32_t stall_ms);
   uint16_t StartContent(char* record, int fd, uint32_t stall_ms, uint64_t* id);
   bool FinishContent(uint64_t id, uint64_t bytes) { return content_caller_->Confirm(id, bytes); }
   int OpenContent(uint64_t id) { return open_calls_.ReleaseContent(id); }
@@ -99,9 +97,6 @@ class CNode {
   uint16_t SendResponse(const CallView& response);
   void Cancel(const CallView& cancellation);
 
-  // Logs a warning if the end of `fd` does not prove that the content is complete.
-  void WarnOfPipe(int fd, absl::string_view function);
-
   Options options_;  // Set by Start.
   RecordWriter writer_;
   RecordBuffer borrowed_;    // Only for the owner.
@@ -116,9 +111,8 @@ class CNode {
   std::atomic<bool> stopping_{false};  // True if Stop was called.
   std::atomic<bool> stopped_{false};  // True if Stop has done its work. Changed only with stop_mu_.
   Mutex stop_mu_;
-  CondVar stop_ended_;                          // Used with stop_mu_.
-  std::atomic<int> descriptor_{-1};             // -1 until the application has asked for it.
-  std::atomic<uint64_t> unconfirmed_pipes_{0};  // See WarnOfPipe.
+  CondVar stop_ended_;               // Used with stop_mu_.
+  std::atomic<int> descriptor_{-1};  // -1 until the application has asked for it.
   Mutex charges_mu_;
   absl::flat_hash_map<uint64_t, MemoryCharge> charges_ ABSL_GUARDED_BY(charges_mu_);  // By id.
   uint64_t last_charge_ ABSL_GUARDED_BY(charges_mu_) = 0;

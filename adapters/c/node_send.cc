@@ -1,19 +1,16 @@
 // The methods of CNode that send messages, calls and snapshots.
 
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cstring>
 #include <utility>
 
 #include "absl/base/attributes.h"
-#include "absl/strings/str_cat.h"
-#include "adapters/c/compat_file_call.h"
+#include "adapters/c/file_call.h"
 #include "adapters/c/node.h"
 #include "adapters/c/plain_record.h"
 #include "adapters/c/record_fields.h"
-#include "base/log.h"
-#include "transport/content_io.h"
+#include "transport/internal/adapter_api.h"
 
 namespace hawser {
 namespace {
@@ -148,13 +145,13 @@ int64_t CNode::Send(char* records, size_t bytes) {
   // Another thread can run the event loop while large messages are copied.
   if (bytes >= kSlowCopyBytes) {
     const int64_t refused = SendAll(records, bytes);
-    transport_->SendTogether([] {});
+    AdapterApi(transport()).SendTogether([] {});
     return refused;
   }
   // Messages are sent at once, unless another thread runs the event loop and sends them.
   int64_t refused = 0;
   const auto send = [&] { refused = SendAll(records, bytes); };
-  if (!transport_->SendTogether(send)) send();
+  if (!AdapterApi(transport()).SendTogether(send)) send();
   return refused;
 }
 
@@ -256,9 +253,6 @@ void CNode::Cancel(const CallView& cancellation) {
 }
 
 absl::Status CNode::RegisterEndpoints(const NodeOptions& options) {
-  EndpointOptions endpoint_options;
-  endpoint_options.provisional = true;
-  endpoint_options.log_slow_calls = false;
   for (const std::string& name : options.endpoints) {
     if (options.takes_content && name == kFileCallEndpoint) continue;
     const auto handle = [this, name](const Caller& caller, absl::string_view request,
@@ -278,38 +272,12 @@ absl::Status CNode::RegisterEndpoints(const NodeOptions& options) {
         std::move(*failed).Fail(CallStatus::kServerError, "there is no memory for the request");
       }
     };
-    absl::Status status = transport_->RegisterEndpoint(name, handle, endpoint_options);
+    absl::Status status =
+        transport_->RegisterEndpoint(name, handle, options.OptionsOfEndpoint(name));
     if (!status.ok()) return status;
   }
   return options.takes_content ? content_server_.Register(options, transport_.get())
                                : absl::OkStatus();
-}
-
-void CNode::WarnOfPipe(int fd, absl::string_view function) {
-  struct stat state = {};
-  if (fstat(fd, &state) != 0 || S_ISREG(state.st_mode) || !LogThis(++unconfirmed_pipes_)) return;
-  const LogScope log(options_.node_id, &options_.log_sink);
-  Log(LogLevel::kWarning,
-      absl::StrCat(function, " reads a pipe or a socket of unknown size; if its writer dies, the ",
-                   "peer takes a part of the content for all of it; use hawser_start_content"));
-}
-
-uint16_t CNode::CallWithContent(char* record, int fd, std::optional<uint64_t> bytes,
-                                uint32_t stall_ms) {
-  CallView call;
-  const bool valid = fd >= 0 && ReadContentCall(record, &call);
-  if (!valid || stopping_) {
-    if (fd >= 0) close(fd);
-    return valid ? HAWSER_STOPPED : HAWSER_MALFORMED;
-  }
-  if (!bytes.has_value()) WarnOfPipe(fd, "hawser_call_with_content");
-  ContentCaller::Request request =
-      RequestOf(call.header.record.node, call, stall_ms, /*response_id=*/0, &writer_);
-  request.content = ReadDescriptor(fd, /*executor=*/nullptr, bytes);
-  const CallId id = content_caller_->NewId();
-  Store(id, record + offsetof(hawser_call, id));
-  content_caller_->Start(id, std::move(request));
-  return HAWSER_ACCEPTED;
 }
 
 uint16_t CNode::StartContent(char* record, int fd, uint32_t stall_ms, uint64_t* id) {
@@ -324,7 +292,7 @@ uint16_t CNode::StartContent(char* record, int fd, uint32_t stall_ms, uint64_t* 
   const auto header = Load<hawser_record>(record);
   const CallId transfer = *id = content_caller_->NewId();
   ContentCaller::Request request = RequestOf(header.node, call, stall_ms, transfer, &writer_);
-  request.content = request.confirmed =
+  request.content =
       std::make_shared<ConfirmedReader>(fd, stall_ms == 0 ? absl::Minutes(1) : LimitOf(stall_ms));
   if (is_snapshot) {
     request.snapshot = &reader.message();
@@ -341,35 +309,6 @@ uint16_t CNode::StartContent(char* record, int fd, uint32_t stall_ms, uint64_t* 
   }
   content_caller_->Start(transfer, std::move(request));
   return HAWSER_ACCEPTED;
-}
-
-int CNode::SendSnapshot(const void* record, int fd, std::optional<uint64_t> bytes) {
-  if (fd < 0) return -1;
-  hawser_record header = {};
-  if (record != nullptr) std::memcpy(&header, record, sizeof(header));
-  RecordReader reader;
-  if (!reader.Read({static_cast<const char*>(record), header.bytes}) ||
-      reader.message().type != MessageType::kSnap) {
-    close(fd);
-    return -1;
-  }
-  if (!bytes.has_value()) WarnOfPipe(fd, "hawser_send_snapshot");
-  // Each source has a thread of its own, so that one that stalls holds up nothing else.
-  auto content = ReadDescriptor(fd, /*executor=*/nullptr, bytes);
-  const uint64_t number = open_calls_.AddSnapshot(header.node, header.group);
-  const auto done = [this, number, to = header.node,
-                     group = header.group](const CallResult& result) {
-    open_calls_.RemoveSnapshot(number);
-    const bool handled = result.status == CallStatus::kOk;
-    const std::string reason = absl::StrCat(CallStatusName(result.status), ": ", result.text);
-    writer_.AddLater(EventRecord(handled ? HAWSER_SNAPSHOT_HANDLED : HAWSER_UNREACHABLE, to, group,
-                                 handled ? 0 : 1, !handled, handled ? "ok" : reason,
-                                 static_cast<uint16_t>(result.status)));
-  };
-  open_calls_.SetCall(number,
-                      transport_->SendSnapshot(header.node, header.group, reader.message(),
-                                               std::move(content), absl::InfiniteFuture(), done));
-  return 0;
 }
 
 }  // namespace hawser

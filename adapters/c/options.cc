@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
@@ -43,6 +44,8 @@ constexpr Setter kSetters[] = {
        o->takes_content = true;
        return Parse(v, &o->content_endpoints);
      }},
+    {"joining_endpoints",
+     [](absl::string_view v, NodeOptions* o) { return Parse(v, &o->joining_endpoints); }},
     {"log_records", [](absl::string_view v, NodeOptions* o) { return Parse(v, &o->log_records); }},
     {"snapshot_directory",
      [](absl::string_view v, NodeOptions* o) { return Parse(v, &o->snapshot_directory); }},
@@ -86,7 +89,25 @@ void SecureAdminServer(const Options& node, admin::AdminOptions* admin) {
   admin->tls_identities = node.tls_identities;
 }
 
+absl::Status CheckJoiningEndpoints(const NodeOptions& options) {
+  for (const std::string& name : options.joining_endpoints) {
+    if (!absl::c_linear_search(options.endpoints, name) &&
+        !absl::c_linear_search(options.content_endpoints, name)) {
+      return absl::InvalidArgumentError(absl::StrCat(
+          "joining_endpoints contains '", name, "'; add it to endpoints or content_endpoints"));
+    }
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace
+
+EndpointOptions NodeOptions::OptionsOfEndpoint(absl::string_view name) const {
+  EndpointOptions options;
+  options.provisional = absl::c_linear_search(joining_endpoints, name);
+  options.log_slow_calls = false;
+  return options;
+}
 
 absl::Status ParseNodeOptions(absl::string_view text, NodeOptions* options) {
   for (absl::string_view line : absl::StrSplit(TextIn(text), absl::ByAnyChar("\r\n"))) {
@@ -99,7 +120,7 @@ absl::Status ParseNodeOptions(absl::string_view text, NodeOptions* options) {
     if (!status.ok()) return status;
   }
   SecureAdminServer(options->transport, &options->admin);
-  return absl::OkStatus();
+  return CheckJoiningEndpoints(*options);
 }
 
 absl::Status WithAdminOptionNames(const absl::Status& error) {

@@ -9,12 +9,16 @@
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
 #include "admin/admin_options.h"
+#include "transport/call.h"
 #include "transport/options.h"
 
 namespace hawser {
 
 // The options of a node and of its admin server.
 struct NodeOptions {
+  // Returns the options with which the endpoint `name` is registered.
+  EndpointOptions OptionsOfEndpoint(absl::string_view name) const;
+
   Options transport;
   admin::AdminOptions admin;
   // The directory for received snapshots, or empty.
@@ -23,6 +27,8 @@ struct NodeOptions {
   std::vector<std::string> endpoints;
   // The names under which other nodes can send content as a stream.
   std::vector<std::string> content_endpoints;
+  // Those of both kinds of names that a node may call although it is not a peer.
+  std::vector<std::string> joining_endpoints;
   // True if content_endpoints was set, even without a name.
   bool takes_content = false;
   // True if log lines are records instead of text on stderr.
@@ -32,7 +38,8 @@ struct NodeOptions {
 };
 
 // Parses lines of the form name=value. Empty lines are ignored. Returns InvalidArgument for an
-// unknown name or an unsuitable value. Does not check whether the options work together.
+// unknown name or an unsuitable value. Does not check whether the transport's options work
+// together.
 absl::Status ParseNodeOptions(absl::string_view text, NodeOptions* options);
 
 // Returns an error of AdminServer::Start with the names admin_address and admin_http_address.

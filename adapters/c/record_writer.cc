@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cstring>
 #include <filesystem>
-#include <random>
 #include <system_error>
 #include <utility>
 
@@ -12,6 +11,7 @@
 #include "adapters/c/hawser.h"
 #include "adapters/c/plain_record.h"
 #include "adapters/c/records.h"
+#include "base/check.h"
 #include "base/log.h"
 #include "base/partial_file.h"
 #include "transport/content_io.h"
@@ -60,7 +60,23 @@ std::string SnapshotKey(GroupId group, MessageView message) {
 // Creates `path` and its parents if they are missing. Creating a file there reports a failure.
 void MakeDirectories(const std::string& path) {
   std::error_code ignored;
-  std::filesystem::create_directories(path, ignored);
+  if (std::filesystem::create_directories(path, ignored)) {
+    std::filesystem::permissions(path, std::filesystem::perms::owner_all, ignored);
+  }
+}
+
+// Returns the HAWSER_SNAPSHOT_FILE for the record of a MsgSnap whose data is in the file `path`.
+std::string SnapshotFileRecord(const std::string& message_record, const std::string& path) {
+  RecordReader reader;
+  HAWSER_CHECK(reader.Read(message_record));
+  MessageView message = reader.message();
+  SnapshotView file = message.snapshot == nullptr ? SnapshotView() : *message.snapshot;
+  file.data = path;
+  message.snapshot = &file;
+  const auto& header = *reinterpret_cast<const hawser_record*>(message_record.data());
+  std::string record = MessageRecord(header.node, header.group, message);
+  reinterpret_cast<hawser_record*>(record.data())->kind = HAWSER_SNAPSHOT_FILE;
+  return record;
 }
 
 }  // namespace
@@ -179,17 +195,14 @@ void RecordWriter::SetRemoved(std::vector<NodeId> nodes) {
 
 absl::Status RecordWriter::StoreSnapshots(const std::string& directory, CallExecutor executor) {
   MakeDirectories(directory);
-  const std::string prefix = absl::StrCat(directory, "/hawser-snapshot-");
   // Creating a file also removes what a process that has died has left there.
   PartialFile file;
-  if (absl::Status created = file.Create(prefix); !created.ok()) {
+  if (absl::Status created = file.Create(directory); !created.ok()) {
     return absl::InvalidArgumentError(
         absl::StrCat("snapshot_directory must be a directory in which this process can write: ",
                      created.message()));
   }
   snapshot_directory_ = directory;
-  // Several nodes can have the same directory.
-  snapshot_prefix_ = absl::StrCat(prefix, absl::Hex(std::random_device()()), "-");
   snapshot_executor_ = std::move(executor);
   return absl::OkStatus();
 }
@@ -241,36 +254,31 @@ void RecordWriter::OnSnapshotAcknowledged(NodeId node, GroupId group) {
 
 std::unique_ptr<ContentWriter> RecordWriter::OnSnapshot(NodeId from, GroupId group,
                                                         const MessageView& message) {
-  if (snapshot_prefix_.empty()) {
+  if (snapshot_directory_.empty()) {
     if (LogThis(++snapshots_)) {
       Log(LogLevel::kError, absl::StrCat("refused a snapshot of node ", from,
                                          ", because the option snapshot_directory is not set"));
     }
     return nullptr;
   }
-  const std::string path = absl::StrCat(snapshot_prefix_, from, "-", ++snapshots_);
   // Programs that clean up old files remove an empty directory, too.
   snapshot_executor_([directory = snapshot_directory_] { MakeDirectories(directory); });
   if (take_diverted_ && group == diverted_group_) {
-    return WriteFile(path, snapshot_executor_,
-                     [this, from, index = message.index, path](ContentWriter::Done done) {
-                       take_diverted_(from, index, path);
-                       std::move(done)(absl::OkStatus());
-                     });
+    const auto divert = [this, from, index = message.index](const std::string& path,
+                                                            ContentWriter::Done done) {
+      take_diverted_(from, index, path);
+      std::move(done)(absl::OkStatus());
+    };
+    return WriteNewFile(snapshot_directory_, snapshot_executor_, divert);
   }
-  SnapshotView file;
-  if (message.snapshot != nullptr) file = *message.snapshot;
-  file.data = path;
-  MessageView with_path = message;
-  with_path.snapshot = &file;
-  const auto record = std::make_shared<std::string>(MessageRecord(from, group, with_path));
-  reinterpret_cast<hawser_record*>(record->data())->kind = HAWSER_SNAPSHOT_FILE;
+  const auto record = std::make_shared<std::string>(MessageRecord(from, group, message));
   absl::erase_if(snapshot_records_, [](const auto& entry) { return entry.second.expired(); });
   snapshot_records_[SnapshotKey(group, message)] = record;
-  return WriteFile(path, snapshot_executor_, [this, record](ContentWriter::Done done) {
-    AddLater(*record);
-    std::move(done)(absl::OkStatus());
-  });
+  return WriteNewFile(snapshot_directory_, snapshot_executor_,
+                      [this, record](const std::string& path, ContentWriter::Done done) {
+                        AddLater(SnapshotFileRecord(*record, path));
+                        std::move(done)(absl::OkStatus());
+                      });
 }
 
 void RecordWriter::OnSnapshotResumed(NodeId from, GroupId group, const MessageView& message) {
@@ -289,8 +297,8 @@ void RecordWriter::OnWritable(NodeId node) {
   Add(EventRecord(HAWSER_WRITABLE, node, 0, 0, false, ""));
 }
 
-void RecordWriter::OnPeerChange(NodeId node, bool up, LinkKind link, CloseReason reason) {
-  if (up) return Add(EventRecord(HAWSER_CONNECTED, node, 0, 0, false, LinkKindName(link)));
+void RecordWriter::OnPeerChange(NodeId node, bool up, LinkKind /*link*/, CloseReason reason) {
+  if (up) return;  // CNode adds HAWSER_CONNECTED, which also says who has dialed.
   Add(EventRecord(HAWSER_DISCONNECTED, node, 0, 0, false, CloseReasonName(reason),
                   static_cast<uint16_t>(reason)));
 }

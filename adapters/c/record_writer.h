@@ -150,7 +150,6 @@ class RecordWriter : public RaftHandler {
   std::function<void()> reject_ = [] {};
 
   std::string snapshot_directory_;
-  std::string snapshot_prefix_;  // How the paths of received snapshots begin.
   CallExecutor snapshot_executor_;
   GroupId diverted_group_ = 0;
   TakeSnapshot take_diverted_;  // Empty if no group is diverted.

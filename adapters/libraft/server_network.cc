@@ -12,6 +12,7 @@
 #include "adapters/libraft/follower_progress.h"
 #include "adapters/libraft/large_entry.h"
 #include "base/log.h"
+#include "transport/internal/adapter_api.h"
 
 namespace hawser::libraft {
 namespace {
@@ -226,7 +227,7 @@ void ServerNetwork::SendAppend(SendRequest* request, const raft_message& message
   const bool repeated = !kIgnoresSendStatus || append.prev_log_index < sent_until;
   if (repeated && held_bytes > 0 &&
       held_bytes + request->held_bytes > options_.append_queue_bytes_max) {
-    transport_->CountRefused(request->node, SendResult::kQueueBytes);
+    AdapterApi(transport_.get()).CountRefused(request->node, SendResult::kQueueBytes);
     return Refuse(request, message, "the append queue is full (append_queue_bytes_max)");
   }
   MessageView view;

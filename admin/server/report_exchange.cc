@@ -9,6 +9,7 @@
 #include "absl/strings/strip.h"
 #include "admin/diagnosis/members.h"
 #include "base/clock.h"
+#include "transport/internal/adapter_api.h"
 #include "transport/wire/clean_text.h"
 
 namespace hawser::admin {
@@ -127,7 +128,8 @@ void ReportExchange::Update(int64_t now_ns, absl::Time now, StreamList* list) {
   NodeReports reports = Reports(now_ns);
   reports[own.node()] = own;
   *list->mutable_cluster() = ClusterOf(*list, reports, now);
-  if (now_ns >= asked_ns_ + kAskEveryNs) transport_->ShareStatus(own.SerializeAsString());
+  if (now_ns >= asked_ns_ + kAskEveryNs)
+    AdapterApi(transport_).ShareStatus(own.SerializeAsString());
   Ask(*list, now_ns, now);
 }
 

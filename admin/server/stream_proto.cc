@@ -35,7 +35,6 @@ LinkKind ProtoKind(hawser::LinkKind kind) {
     case hawser::LinkKind::kRdma:
       return LINK_RDMA;
     case hawser::LinkKind::kNone:
-    case hawser::LinkKind::kFake:
       return LINK_NONE;
   }
   return LINK_NONE;
@@ -169,7 +168,6 @@ void FillCalls(const PeerStatus& peer, Calls* calls) {
 void FillSnapshots(const SnapshotCounts& from, Snapshots* to) {
   to->set_handled(from.handled);
   to->set_failed(from.failed);
-  to->set_too_large(from.too_large);
 }
 
 void FillFallback(const FallbackStatus& from, Fallback* to) {

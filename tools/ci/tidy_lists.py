@@ -37,7 +37,7 @@ CLOCK_READERS = {
     "base/monotonic.cc": "implements the clock of the event loops",
     "transport/transport.cc": "deadlines of the application are wall-clock times",
     "adapters/c/confirmed_reader.cc": "limits the wait for a confirmation",
-    "adapters/c/compat_file_caller.cc": "timeouts are passed on as deadlines",
+    "adapters/c/file_caller.cc": "timeouts are passed on as deadlines",
     "adapters/c/node.cc": "timeouts are passed on as deadlines",
     "adapters/c/node_send.cc": "timeouts are passed on as deadlines",
     "adapters/nuraft/internal/forwards.h": "limits the wait for a replaced leader",

@@ -42,7 +42,7 @@ std::string StreamWalker::Open(absl::string_view frame, absl::string_view* body)
   if (!is_first && !trailer_decided_) {
     trailer_decided_ = true;
     trailer_ = HasTrailer(frame);
-    if (trailer_ && (hello_.features & kFeatureChecksum) == 0) {
+    if (trailer_ && (hello_.features & (kFeatureChecksum | kFeatureChecksumOfEither)) == 0) {
       return "bad_frame: the frame has a trailer, which the HELLO does not offer";
     }
   }

@@ -86,7 +86,7 @@ inline uint64_t PayloadBytes(const MessageView& message) {
 size_t StructBytes(const MessageView& message);
 
 // Copies the structs to which `*message` refers to `structs`, which must have StructBytes bytes and
-// the alignment of malloc. Copies the payload to `payload`, which must have PayloadBytes bytes, or
+// their alignment. Copies the payload to `payload`, which must have PayloadBytes bytes, or
 // does not copy it if `payload` is nullptr. `*message` refers to the copies afterwards.
 void CopyContent(char* structs, char* payload, MessageView* message);
 

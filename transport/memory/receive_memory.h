@@ -48,7 +48,7 @@ class ReceiveBlock : public ReceiveBuffer {
 // Counts the bytes of a peer's receive buffers on which there are leases.
 //
 // A buffer is charged when its frame was handled and there is a lease on it. It is charged with its
-// whole size, until the last lease is released.
+// whole size and with the arrays of its messages, until the last lease is released.
 // Each peer has one instance. The buffers share it, because they can outlive the peer. Uncharge can
 // be called on any thread, the other methods only on the loop thread.
 class LeaseAccount final : public ReceiveAccount {
@@ -68,6 +68,9 @@ class LeaseAccount final : public ReceiveAccount {
     if (awaited_.load() && !IsLimit(left) && awaited_.exchange(false)) Wake();
   }
 
+  // Records that `bytes` of the charges are for arrays, which take no credit of the peer.
+  void NoteArrays(uint64_t bytes) { late_arrays_ = AtLimit() ? late_arrays_ + bytes : 0; }
+
   uint64_t bytes() const { return bytes_.load(std::memory_order_relaxed); }
   // Returns true if received appends should be copied to separate memory.
   bool OverHalf() const { return bytes() != 0 && IsLimit(2 * bytes() - 1); }
@@ -78,7 +81,7 @@ class LeaseAccount final : public ReceiveAccount {
   // the peer has opened links again and again. `windows_bytes` is the sum of the windows of the
   // links that a peer can have at the same time.
   bool BeyondWindows(uint64_t windows_bytes) const {
-    return bytes_.load() >= bytes_max_ + windows_bytes + largest_;
+    return bytes_.load() >= bytes_max_ + windows_bytes + largest_ + late_arrays_;
   }
 
   // Returns true if the account is at its limit. Then `wake` is called when a release brings it
@@ -112,7 +115,8 @@ class LeaseAccount final : public ReceiveAccount {
   const std::shared_ptr<MemoryBudget> budget_;
   std::atomic<uint64_t> bytes_{0};
   std::atomic<bool> awaited_{false};
-  uint64_t largest_ = 0;  // The largest single charge.
+  uint64_t largest_ = 0;      // The largest single charge.
+  uint64_t late_arrays_ = 0;  // The arrays that were charged since the limit was reached.
 
   Mutex mu_;
   std::function<void()> wake_ ABSL_GUARDED_BY(mu_);

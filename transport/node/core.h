@@ -133,6 +133,10 @@ class Core {
   // Handles a connection that another node has made. Returns nullptr if it is refused.
   LinkEvents* OnAccepted(Link* link) { return stopped_ ? nullptr : sessions_.Accept(link); }
   // Counts a connection that has ended before it became a link.
+  // See AdapterApi::WatchConnections.
+  void WatchConnections(std::function<void(NodeId, LinkKind, bool)> on_connected) {
+    shared_.on_connected = std::move(on_connected);
+  }
   void CountRefused(CloseReason reason) { sessions_.CountRefused(reason); }
   // Returns how many peers have got something to send since the last FinishTurn.
   size_t busy_peers() const { return shared_.dirty.size(); }

@@ -172,9 +172,6 @@ absl::Status Node::PinLink(NodeId node, LinkKind link) {
   if (link == LinkKind::kGrpc && options_.link_policy == LinkPolicy::kRdma) {
     return absl::FailedPreconditionError("cannot pin to grpc: link_policy is rdma");
   }
-  if (link == LinkKind::kFake) {
-    return absl::InvalidArgumentError("only grpc and rdma can be pinned");
-  }
   return Command(node, [link](Peer* peer) { peer->Pin(link); });
 }
 

@@ -107,7 +107,7 @@ class Node final {
     return SendChecked(node, group, message, hold, Way::kInbox);
   }
 
-  // See Transport::SendTogether.
+  // See AdapterApi::SendTogether.
   bool SendTogether(absl::FunctionRef<void()> send);
 
   // Sends signs of life if the application is late with its next turn. Returns false if another

@@ -30,8 +30,15 @@ bool IsSpecial(const MessageView& message) {
           (message.zero_fields & kCallBit)) != 0;
 }
 
-ABSL_ATTRIBUTE_ALWAYS_INLINE inline Lease LeaseOn(ReceiveBuffer* buffer, uint64_t payload_bytes) {
-  return payload_bytes == 0 ? Lease() : Lease::Borrow(buffer);
+// Returns true if `message` refers to memory outside of itself.
+bool NeedsLease(const MessageView& message, uint64_t payload_bytes) {
+  return payload_bytes != 0 || !message.entries.empty() || message.snapshot != nullptr ||
+         !message.responses.empty();
+}
+
+// Returns a Lease on `buffer`, which can be null.
+ABSL_ATTRIBUTE_ALWAYS_INLINE inline Lease LeaseOn(ReceiveBuffer* buffer) {
+  return buffer == nullptr ? Lease() : Lease::Borrow(buffer);
 }
 
 }  // namespace
@@ -45,8 +52,7 @@ FrameReceiver::FrameReceiver(Turn* turn, NodeId node, const CodecLimits& limits,
       message_bytes_max_(limits.message_bytes_max),
       merge_runs_(turn->options().merge_runs),
       leases_(std::move(leases)),
-      array_check_(turn->checks_holds() ? std::make_unique<ArrayCheck>(handler) : nullptr),
-      handler_(array_check_ != nullptr ? array_check_.get() : handler),
+      handler_(handler),
       calls_(calls),
       decoders_{MessageDecoder(limits), MessageDecoder(limits), MessageDecoder(limits)},
       run_(limits),
@@ -79,7 +85,7 @@ ABSL_ATTRIBUTE_ALWAYS_INLINE inline CloseReason FrameReceiver::DeliverPlain(
     const DecodedMessage& decoded, Tally originals, ReceiveBuffer* buffer) {
   if (!turn_->BeforeMessage()) return CloseReason::kLocalStop;
   received_.Add(originals);
-  handler_->OnMessage(node_, decoded.group, decoded.message, LeaseOn(buffer, originals.bytes));
+  handler_->OnMessage(node_, decoded.group, decoded.message, LeaseOn(buffer));
   return turn_->message_rejected() ? CloseReason::kResourceExhausted : CloseReason::kNone;
 }
 
@@ -87,15 +93,38 @@ ABSL_ATTRIBUTE_ALWAYS_INLINE inline CloseReason FrameReceiver::Deliver(DecodedMe
                                                                        Lane lane,
                                                                        ReceiveBuffer* buffer) {
   if (ABSL_PREDICT_FALSE(IsSpecial(decoded->message))) return DeliverSpecial(decoded, lane, buffer);
-  return DeliverPlain(*decoded, {1, PayloadBytes(decoded->message)}, buffer);
+  const uint64_t bytes = PayloadBytes(decoded->message);
+  return DeliverPlain(*decoded, {1, bytes}, NeedsLease(decoded->message, bytes) ? buffer : nullptr);
+}
+
+void FrameReceiver::Keep(const std::shared_ptr<const void>& arrays, size_t bytes,
+                         ReceiveBuffer* buffer) {
+  buffer->Keep(leases_, arrays, bytes);
+  leases_->NoteArrays(bytes);
+}
+
+ABSL_ATTRIBUTE_NOINLINE void FrameReceiver::KeepDecodedArrays(const MessageView& message, Lane lane,
+                                                              ReceiveBuffer* buffer) {
+  // The application sees only the bytes of these two types.
+  if (message.type == kCallType || message.type == kCallResponseType) return;
+  decoders_[static_cast<int>(lane)].ReleaseArrays(
+      message, [&](const auto& arrays, size_t bytes) { Keep(arrays, bytes, buffer); });
+}
+
+ABSL_ATTRIBUTE_ALWAYS_INLINE inline CloseReason FrameReceiver::DeliverInPlace(
+    DecodedMessage* decoded, Lane lane, ReceiveBuffer* buffer) {
+  const CloseReason reason = Deliver(decoded, lane, buffer);
+  if (buffer->shared()) KeepDecodedArrays(decoded->message, lane, buffer);
+  return reason;
 }
 
 ABSL_ATTRIBUTE_NOINLINE CloseReason FrameReceiver::DeliverOrCopy(DecodedMessage* decoded, Lane lane,
                                                                  ReceiveBuffer* buffer,
                                                                  bool copy_all) {
   const bool copies = copy_all || decoders_[static_cast<int>(lane)].has_joined();
-  return copies && PayloadBytes(decoded->message) != 0 ? DeliverCopy(*decoded, lane)
-                                                       : Deliver(decoded, lane, buffer);
+  return copies && NeedsLease(decoded->message, PayloadBytes(decoded->message))
+             ? DeliverCopy(*decoded, lane)
+             : DeliverInPlace(decoded, lane, buffer);
 }
 
 [[gnu::flatten]] ABSL_ATTRIBUTE_HOT CloseReason FrameReceiver::ReceiveData(
@@ -113,9 +142,10 @@ ABSL_ATTRIBUTE_NOINLINE CloseReason FrameReceiver::DeliverOrCopy(DecodedMessage*
     CloseReason reason;
     const bool is_call = (message.zero_fields & kCallBit) != 0;
     if (decoded.is_plain_response && ABSL_PREDICT_TRUE(!is_call)) {
-      reason = DeliverPlain(decoded, {1, 0}, buffer);
+      reason = DeliverPlain(decoded, {1, 0}, /*buffer=*/nullptr);
     } else if (ABSL_PREDICT_TRUE(decoded.is_single_entry && !copy_all && !is_call)) {
       reason = DeliverPlain(decoded, {1, message.entries[0].data.size()}, buffer);
+      if (ABSL_PREDICT_FALSE(buffer->shared())) KeepDecodedArrays(message, header.lane, buffer);
     } else {
       reason = DeliverOrCopy(&decoded, header.lane, buffer, copy_all);
     }
@@ -151,13 +181,20 @@ CloseReason FrameReceiver::DeliverRun(Lane lane, ReceiveBuffer* buffer, bool cop
   const DecodedMessage& merged = run_.Merged();
   const Tally originals = run_.originals();
   run_.Clear();
-  if (!copy_all || originals.bytes == 0) return DeliverPlain(merged, originals, buffer);
+  if (merged.message.entries.empty()) return DeliverPlain(merged, originals, /*buffer=*/nullptr);
+  if (!copy_all) {
+    const CloseReason reason = DeliverPlain(merged, originals, buffer);
+    if (buffer->shared()) {
+      run_.ReleaseArrays([&](const auto& arrays, size_t bytes) { Keep(arrays, bytes, buffer); });
+    }
+    return reason;
+  }
   DecodedMessage copy = merged;
   const Lease block = CopyOut(&copy.message);
   if (block.empty()) return CloseReason::kResourceExhausted;
   messages_copied_ += originals.messages;
   const CloseReason reason = DeliverPlain(copy, originals, block.buffer());
-  if (block.buffer()->shared()) block.buffer()->ChargeTo(leases_);
+  ChargeCopy(copy.message, block.buffer());
   return reason;
 }
 
@@ -189,22 +226,24 @@ CloseReason FrameReceiver::DeliverJoined(Lane lane) {
     return CloseReason::kBadMessage;
   }
   if (decoder.has_joined()) return DeliverCopy(decoded, lane);
-  return DeliverBlock(&decoded, lane, block.buffer());
-}
-
-CloseReason FrameReceiver::DeliverBlock(DecodedMessage* decoded, Lane lane, ReceiveBuffer* block) {
-  const CloseReason reason = Deliver(decoded, lane, block);
-  if (block->shared()) block->ChargeTo(leases_);
+  const CloseReason reason = DeliverInPlace(&decoded, lane, block.buffer());
+  if (block.buffer()->shared()) block.buffer()->ChargeTo(leases_);
   return reason;
 }
 
 Lease FrameReceiver::CopyOut(MessageView* message) {
-  ReceiveBlock* const block = ReceiveBlock::Make(PayloadBytes(*message));
+  const size_t struct_bytes = StructBytes(*message);
+  ReceiveBlock* const block = ReceiveBlock::Make(struct_bytes + PayloadBytes(*message));
   if (block == nullptr) return Lease();
   Lease lease(block);
-  structs_.resize(StructBytes(*message));
-  CopyContent(structs_.data(), block->data(), message);
+  CopyContent(block->data(), block->data() + struct_bytes, message);
   return lease;
+}
+
+void FrameReceiver::ChargeCopy(const MessageView& message, ReceiveBuffer* block) {
+  if (!block->shared()) return;
+  block->ChargeTo(leases_);
+  leases_->NoteArrays(block->held_bytes() - PayloadBytes(message));
 }
 
 CloseReason FrameReceiver::DeliverCopy(const DecodedMessage& decoded, Lane lane) {
@@ -212,7 +251,9 @@ CloseReason FrameReceiver::DeliverCopy(const DecodedMessage& decoded, Lane lane)
   const Lease block = CopyOut(&copy.message);
   if (block.empty()) return CloseReason::kResourceExhausted;
   ++messages_copied_;
-  return DeliverBlock(&copy, lane, block.buffer());
+  const CloseReason reason = Deliver(&copy, lane, block.buffer());
+  ChargeCopy(copy.message, block.buffer());
+  return reason;
 }
 
 ABSL_ATTRIBUTE_NOINLINE CloseReason FrameReceiver::DeliverSpecial(DecodedMessage* decoded,
@@ -225,14 +266,8 @@ ABSL_ATTRIBUTE_NOINLINE CloseReason FrameReceiver::DeliverSpecial(DecodedMessage
   if (!turn_->BeforeMessage()) return CloseReason::kLocalStop;
   const uint64_t payload_bytes = PayloadBytes(*message);
   received_.Add(payload_bytes);
-  if (array_check_ == nullptr) {
-    return calls_->OnMessage(*decoded, call, lane, LeaseOn(buffer, payload_bytes));
-  }
-  CloseReason reason = CloseReason::kNone;
-  array_check_->Lend(*message, [&](const MessageView& lent) {
-    reason = calls_->OnMessage({decoded->group, lent}, call, lane, LeaseOn(buffer, payload_bytes));
-  });
-  return reason;
+  return calls_->OnMessage(*decoded, call, lane,
+                           LeaseOn(NeedsLease(*message, payload_bytes) ? buffer : nullptr));
 }
 
 }  // namespace hawser

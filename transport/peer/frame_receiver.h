@@ -7,7 +7,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <vector>
 
 #include "absl/strings/string_view.h"
 #include "codec/history_body.h"
@@ -17,7 +16,6 @@
 #include "transport/memory/memory_budget.h"
 #include "transport/memory/receive_memory.h"
 #include "transport/ownership.h"
-#include "transport/peer/array_check.h"
 #include "transport/peer/call_table.h"
 #include "transport/peer/receive_limit.h"
 #include "transport/raft_handler.h"
@@ -31,7 +29,8 @@ namespace hawser {
 
 // Decodes frames, joins fragments, and delivers the messages to the application or the CallTable.
 //
-// Messages are views of the receive buffer, on which the application can keep a Lease. If leases
+// Messages are views of the receive buffer, on which the application can keep a Lease. The
+// buffer then takes over the arrays of the message. If leases
 // use over half of the peer's memory limit, messages are copied into blocks of their own size, so
 // that a small message does not keep a large buffer. With Options::merge_runs, the messages of a
 // frame that form a MessageRun are delivered as one.
@@ -87,12 +86,19 @@ class FrameReceiver {
   // Delivers the message that the joiner of `lane` has completed.
   CloseReason DeliverJoined(Lane lane);
   CloseReason Deliver(DecodedMessage* decoded, Lane lane, ReceiveBuffer* buffer);
+  // Delivers the last message of the decoder of `lane` without a copy.
+  CloseReason DeliverInPlace(DecodedMessage* decoded, Lane lane, ReceiveBuffer* buffer);
   // Delivers a message that is not special. `originals` are the messages that it stands for.
+  // `buffer` is null if the message needs no Lease.
   CloseReason DeliverPlain(const DecodedMessage& decoded, Tally originals, ReceiveBuffer* buffer);
   // Delivers a message of a call, and refuses types that are never sent.
   CloseReason DeliverSpecial(DecodedMessage* decoded, Lane lane, ReceiveBuffer* buffer);
-  // Delivers a message that lies in `block` alone.
-  CloseReason DeliverBlock(DecodedMessage* decoded, Lane lane, ReceiveBuffer* block);
+  // Lets `buffer` keep the arrays of `message`, which is the last one of the decoder of `lane`.
+  void KeepDecodedArrays(const MessageView& message, Lane lane, ReceiveBuffer* buffer);
+  // Lets `buffer` keep `arrays`, and charges `bytes` for them.
+  void Keep(const std::shared_ptr<const void>& arrays, size_t bytes, ReceiveBuffer* buffer);
+  // Charges the `block` of CopyOut if the application has kept its message.
+  void ChargeCopy(const MessageView& message, ReceiveBuffer* block);
   // Copies the content of `*message` to a block of its own, to which the message then refers.
   // Returns an empty Lease if there is no memory.
   Lease CopyOut(MessageView* message);
@@ -108,13 +114,11 @@ class FrameReceiver {
   const uint64_t message_bytes_max_;
   const bool merge_runs_;
   const std::shared_ptr<LeaseAccount> leases_;
-  const std::unique_ptr<ArrayCheck> array_check_;  // Null without the self-check.
   RaftHandler* const handler_;
   CallTable* const calls_;
   std::array<MessageDecoder, kLaneCount> decoders_;  // By lane.
   std::array<FragmentJoiner, kLaneCount> joiners_;   // By lane.
   DecodedMessage decoded_;                           // The message that is being delivered.
-  std::vector<char> structs_;                        // The entries of a message that is copied.
   MessageRun run_;                                   // Empty between frames.
   Tally received_;
   uint64_t messages_copied_ = 0;

@@ -77,6 +77,8 @@ struct NodeShared : NodeParts {
   std::function<CloseReason(const Hello&)> admit;
   // Called when the process of a peer has said that it stops, or was replaced by another one.
   std::function<void(NodeId)> on_process_ended;
+  // See AdapterApi::WatchConnections. Can be empty.
+  std::function<void(NodeId, LinkKind, bool)> on_connected;
 
   absl::btree_map<NodeId, std::unique_ptr<Peer>> peers;
   std::vector<Peer*> dirty;            // Peers whose Pump must run at the end of the turn.

@@ -1,5 +1,8 @@
 #include "transport/stream/message_run.h"
 
+#include <memory>
+#include <utility>
+
 namespace hawser {
 
 bool MessageRun::IsMergeable(const MessageView& message) {
@@ -28,6 +31,13 @@ bool MessageRun::Begin(const DecodedMessage& first) {
   last_term_ = first.message.log_term;
   Add(first);
   return true;
+}
+
+void MessageRun::ReleaseArrays(KeepArrays keep) {
+  if (entries_.empty()) return;
+  const auto released = std::make_shared<std::vector<EntryView>>(std::exchange(entries_, {}));
+  entries_.reserve(released->size());
+  keep(released, released->capacity() * sizeof(EntryView));
 }
 
 }  // namespace hawser

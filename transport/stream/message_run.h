@@ -45,6 +45,9 @@ class MessageRun {
   // Returns the number and the payload of the messages in the run.
   Tally originals() const { return originals_; }
 
+  // Passes the array of the merged message to `keep`. The run never changes it again.
+  void ReleaseArrays(KeepArrays keep);
+
   void Clear() { originals_ = {}; }
 
  private:

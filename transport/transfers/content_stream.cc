@@ -2,7 +2,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/log.h"
-#include "base/path_claim.h"
 #include "transport/memory/checked_hold.h"
 
 namespace hawser {
@@ -215,7 +214,6 @@ void ContentSink::Continue() {
     } else if (step.kind == Kind::kWrite) {
       writer_->Write(step.bytes, std::move(step.lease), MakeDone());
     } else {
-      const PathOwnerScope owner(self);
       writer_->Finish(MakeDone());
     }
   }

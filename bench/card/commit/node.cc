@@ -10,6 +10,7 @@
 #include "absl/time/clock.h"
 #include "base/check.h"
 #include "tools/card/card.h"
+#include "transport/internal/adapter_api.h"
 
 namespace hawser::card {
 
@@ -86,7 +87,7 @@ void Node::Turn() {
 }
 
 void Node::SendBetweenTurns(absl::FunctionRef<void()> send) {
-  if (!transport_->SendTogether(send)) send();
+  if (!AdapterApi(transport_.get()).SendTogether(send)) send();
 }
 
 void Follower::Start(const Options& options, LoopKind kind) {

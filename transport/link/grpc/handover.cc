@@ -78,15 +78,24 @@ absl::Status Prepare(absl::string_view remote_address, ConnectedSocket* connecte
 
 }  // namespace
 
-absl::Status Handover::AddConnection(const HandedConnection& connection) {
+absl::Status CheckMayHandOver(const Options& options) {
+  if (options.listen_address != kAutoListener) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      "the application makes connections, but listen_address is not set, so a port would bypass "
+      "its checks; set listen_address to \"none\", or to the address of a port that you want");
+}
+
+absl::Status Handover::AddConnection(const Options& options, const HandedConnection& connection) {
   Handed handed;
   handed.dial = connection.dial;
   handed.connection.socket = OwnedSocket(connection.socket);
   handed.connection.layer = connection.layer;
+  handed.connection.proven = connection.node;
   if (connection.network_socket != connection.socket) {
     handed.connection.network = OwnedSocket(connection.network_socket);
   }
   absl::Status status = Prepare(connection.remote_address, &handed.connection);
+  if (status.ok()) status = CheckMayHandOver(options);
   if (status.ok()) return Add(std::move(handed));
   FailDial(connection.dial, status.message(), /*refused_by=*/"");
   return status;

@@ -15,6 +15,7 @@
 #include "base/mutex.h"
 #include "transport/connection.h"
 #include "transport/link/grpc/socket_dialer.h"
+#include "transport/options.h"
 
 namespace hawser {
 
@@ -26,6 +27,10 @@ struct Handed {
   std::string refused_by;      // The "IP:port" that has refused the TCP connection, or empty.
 };
 
+// Returns an error if a node with `options` has a port that its application has not asked for. The
+// application's checks of its own connections would not apply there.
+absl::Status CheckMayHandOver(const Options& options);
+
 // Each GrpcProvider has one instance. Thread-safe.
 class Handover {
  public:
@@ -33,7 +38,7 @@ class Handover {
   explicit Handover(std::function<void()> notify) : notify_(std::move(notify)) {}
 
   // Implement Transport::AddConnection and Transport::FailDial.
-  absl::Status AddConnection(const HandedConnection& connection);
+  absl::Status AddConnection(const Options& options, const HandedConnection& connection);
   void FailDial(uint64_t dial, absl::string_view reason, absl::string_view refused_by);
 
   // Returns the oldest ones that were added, and calls `notify` if more are left.

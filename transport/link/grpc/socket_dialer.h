@@ -55,6 +55,7 @@ struct ConnectedSocket {
   bool handed = false;    // True if the application has made the connection.
   bool is_local = false;  // True for a Unix domain socket.
   std::shared_ptr<ConnectionLayer> layer = nullptr;
+  NodeId proven = 0;  // See HandedConnection::node.
 };
 
 // Makes one connection. Each connection that is being dialed has one instance. Loop thread only.

@@ -23,8 +23,9 @@ constexpr int kListenBacklog = 16;
 constexpr size_t kListenersMax = 8;
 
 // Returns the option that determines where to listen for RDMA connections.
-const std::string& AddressText(const Options& options) {
-  return options.rdma_listen_address.empty() ? options.listen_address : options.rdma_listen_address;
+std::string AddressText(const Options& options) {
+  return options.rdma_listen_address.empty() ? options.listen_address_or_default()
+                                             : options.rdma_listen_address;
 }
 
 absl::Status NoDeviceHas(absl::string_view loopback) {

@@ -32,8 +32,9 @@ absl::Status CheckIdentity(const LinkIdentity& identity, NodeId node) {
   if (!identity.required) return absl::OkStatus();
   if (identity.node == 0) return absl::UnauthenticatedError(identity.text);
   if (identity.node != node) {
+    const char* const proof = identity.admitted_by_application ? "connection" : "certificate";
     return absl::UnauthenticatedError(
-        absl::StrCat("the certificate is of node ", identity.node, ", not of node ", node));
+        absl::StrCat("the ", proof, " is of node ", identity.node, ", not of node ", node));
   }
   return absl::OkStatus();
 }

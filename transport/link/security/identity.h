@@ -28,8 +28,16 @@ struct CertificateNames {
   std::vector<std::string> dns;
 };
 
+// Where the bytes of a link can change without being noticed.
+enum class Exposure : uint8_t {
+  kNone,      // TLS or the RDMA card protects them.
+  kLoopback,  // The connection ends on this machine, where a proxy can pass it on.
+  kNetwork,   // Only TCP's checksum protects them, or a layer of the application.
+};
+
 // What a link knows about the identity of its peer.
 struct LinkIdentity {
+  Exposure exposure = Exposure::kNone;
   // True if the application has admitted the peer, by providing the connection.
   bool admitted_by_application = false;
   // True if the peer must prove its identity. If false, the fields below have no meaning.

@@ -1,10 +1,10 @@
-// The methods of ContentCaller for content that goes through a file (compat_file_call.h).
+// The methods of ContentCaller for content that goes through a file (file_call.h).
 
 #include <utility>
 
 #include "absl/time/clock.h"
-#include "adapters/c/compat_file_call.h"
 #include "adapters/c/content_call.h"
+#include "adapters/c/file_call.h"
 
 namespace hawser {
 

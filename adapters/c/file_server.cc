@@ -1,25 +1,25 @@
-// The methods of ContentServer for content that arrives through a file (compat_file_call.h).
+// The methods of ContentServer for content that arrives through a file (file_call.h).
 
 #include <string>
 #include <utility>
 
 #include "absl/algorithm/container.h"
-#include "adapters/c/compat_file_call.h"
 #include "adapters/c/content_server.h"
+#include "adapters/c/file_call.h"
 
 namespace hawser {
 
-absl::Status ContentServer::RegisterFileCalls(const EndpointOptions& for_all,
-                                              Transport* transport) {
+absl::Status ContentServer::RegisterFileCalls(EndpointOptions options, Transport* transport) {
   writer_->DivertSnapshots(kFileCallGroup,
                            [this](NodeId from, uint64_t index, const std::string& path) {
                              KeepFile(from, index, path);
                            });
   const auto handle = [this](const Caller& caller, absl::string_view request,
                              const Lease& /*lease*/, CallResponder responder) {
-    OnFileCall(caller.node, request, std::move(responder));
+    OnFileCall(caller, request, std::move(responder));
   };
-  return transport->RegisterEndpoint(kFileCallEndpoint, handle, for_all);
+  options.provisional = !joining_endpoints_.empty();  // OnFileCall checks the name of each call.
+  return transport->RegisterEndpoint(kFileCallEndpoint, handle, options);
 }
 
 void ContentServer::KeepFile(NodeId from, uint64_t number, const std::string& path) {
@@ -35,21 +35,29 @@ ContentDescriptor ContentServer::TakeFile(NodeId from, uint64_t number) {
   return std::move(files_.extract(found).mapped().content);
 }
 
-void ContentServer::OnFileCall(NodeId from, absl::string_view bytes, CallResponder responder) {
+void ContentServer::OnFileCall(const Caller& caller, absl::string_view bytes,
+                               CallResponder responder) {
   FileCall call;
   ContentDescriptor content;
-  if (DecodeFileCall(bytes, &call)) content = TakeFile(from, call.number);
+  if (DecodeFileCall(bytes, &call)) content = TakeFile(caller.node, call.number);
   if (content.empty()) {
     return std::move(responder).Fail(CallStatus::kRequestError, "the data of the call is missing");
   }
-  const bool takes_all = absl::c_linear_search(endpoints_, kFileCallEndpoint);
-  if (!takes_all && !absl::c_linear_search(endpoints_, call.endpoint)) {
+  const auto covers = [&call](const std::vector<std::string>& names) {
+    return absl::c_linear_search(names, kFileCallEndpoint) ||
+           absl::c_linear_search(names, call.endpoint);
+  };
+  if (!covers(endpoints_)) {
     return std::move(responder).Fail(CallStatus::kUnknownEndpoint, "there is no such endpoint");
+  }
+  if (caller.provisional && !covers(joining_endpoints_)) {
+    return std::move(responder).Fail(CallStatus::kPermissionDenied,
+                                     "only peers may call this endpoint");
   }
   if (writer_->limited()) {
     return std::move(responder).Fail(CallStatus::kServerError, "the node is stopping");
   }
-  AddCall(from, call.endpoint, call.request, std::move(content), std::move(responder));
+  AddCall(caller.node, call.endpoint, call.request, std::move(content), std::move(responder));
 }
 
 }  // namespace hawser

@@ -1,9 +1,8 @@
-#ifndef HAWSER_ADAPTERS_C_COMPAT_FILE_CALL_H_
-#define HAWSER_ADAPTERS_C_COMPAT_FILE_CALL_H_
+#ifndef HAWSER_ADAPTERS_C_FILE_CALL_H_
+#define HAWSER_ADAPTERS_C_FILE_CALL_H_
 
-// The format of a call whose content goes through a file. Version 0.1 has no other way, and neither
-// has a program without content_endpoints. See "Calls with content of the C interface" in
-// docs/reference/wire_format.md.
+// The format of a call whose content goes through a file. A program without content_endpoints has
+// no other way. See "Calls with content of the C interface" in docs/reference/wire_format.md.
 
 #include <cstddef>
 #include <cstdint>
@@ -54,4 +53,4 @@ inline bool DecodeFileCall(absl::string_view bytes, FileCall* call) {
 
 }  // namespace hawser
 
-#endif  // HAWSER_ADAPTERS_C_COMPAT_FILE_CALL_H_
+#endif  // HAWSER_ADAPTERS_C_FILE_CALL_H_
