@@ -53,8 +53,7 @@ Hello RawHello(NodeId from, NodeId to, uint64_t incarnation) {
   const Options options = Options();
   Hello hello;
   hello.wire_version_min = hello.wire_version_max = kWireVersion;
-  hello.features = kFeaturesOffered;
-  hello.features_required = kFeaturesRequired;
+  hello.features = kRawFeatures;
   hello.cluster_id = "test";
   hello.node_id = from;
   hello.to_node_id = to;

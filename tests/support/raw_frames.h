@@ -3,6 +3,7 @@
 
 // Builds frames for tests, also for peers that violate the protocol.
 
+#include <cstdint>
 #include <string>
 
 #include "absl/strings/string_view.h"
@@ -10,6 +11,9 @@
 #include "transport/wire/frame_bodies.h"
 
 namespace hawser {
+
+// The least that a peer with calls offers on a gRPC link. An RDMA link accepts it too.
+inline constexpr uint64_t kRawFeatures = kFeaturesOffered | kFeatureRdmaNotices;
 
 struct RawFrame {
   FrameHeader header;

@@ -69,7 +69,7 @@ class RawPeer : public FakeParty, private LinkAcceptor, private LinkEvents {
   uint32_t credit = 0;
   // The credit that the HELLO frame grants.
   uint32_t first_grant = 512;
-  uint64_t features = kFeaturesOffered;  // What the HELLO frame offers.
+  uint64_t features = kRawFeatures;  // What the HELLO frame offers.
   uint32_t epoch = 1;
   uint32_t fence = 1;
   uint64_t incarnation;
