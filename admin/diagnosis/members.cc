@@ -6,14 +6,19 @@
 #include "absl/strings/str_cat.h"
 
 namespace hawser::admin {
+namespace {
+
+bool IsPlainName(const std::string& name) {
+  const auto is_plain = [](char c) {
+    return absl::ascii_isalnum(c) || absl::StrContains("._-:/@", c);
+  };
+  return !absl::c_all_of(name, absl::ascii_isdigit) && name[0] != '-' &&
+         absl::c_all_of(name, is_plain) && !absl::StartsWith(name, "id:");
+}
+
+}  // namespace
 
 bool KnowsMembers(const Node& node) { return !node.voter_sets().empty(); }
-
-std::string HostPortOf(const std::string& address) {
-  const size_t scheme_end = address.rfind("://");
-  const size_t begin = scheme_end == std::string::npos ? 0 : scheme_end + 3;
-  return address.substr(begin, address.find('/', begin) - begin);
-}
 
 const ListedMember* FindListed(const Node& node, uint64_t id) {
   const auto found =
@@ -49,14 +54,12 @@ std::string NameIn(const StreamList& list, uint64_t id) {
 }
 
 std::string ArgumentFor(const Stream& peer) {
-  const std::string& name = peer.name();
-  const auto is_plain = [](char c) {
-    return absl::ascii_isalnum(c) || absl::StrContains("._-:/@", c);
-  };
-  const bool usable = !absl::c_all_of(name, absl::ascii_isdigit) && name[0] != '-' &&
-                      absl::c_all_of(name, is_plain) && !absl::StartsWith(name, "id:");
   // A member can have taken over the name of a peer that has left.
-  return usable && !peer.not_member() ? name : absl::StrCat(peer.node());
+  return IsPlainName(peer.name()) && !peer.not_member() ? peer.name() : absl::StrCat(peer.node());
+}
+
+std::string ArgumentFor(const Node& node) {
+  return IsPlainName(node.name()) ? node.name() : absl::StrCat(node.node());
 }
 
 }  // namespace hawser::admin

@@ -29,13 +29,10 @@ inline std::string NameOf(const Member& member) { return NameOrId(member.name(),
 inline std::string NameOf(const Event& event) { return NameOrId(event.name(), event.node()); }
 std::string NameIn(const StreamList& list, uint64_t id);
 
-// Returns the "host:port" in the address of a peer. An address that the application dials can have
-// schemes before it, and a path after it.
-std::string HostPortOf(const std::string& address);
-
-// Returns the word for `peer` in a command that an operator copies: its name, or its id if a shell
+// Returns the word for a node in a command that an operator copies: its name, or its id if a shell
 // or hawserctl could take the name for something else.
 std::string ArgumentFor(const Stream& peer);
+std::string ArgumentFor(const Node& node);
 
 }  // namespace hawser::admin
 

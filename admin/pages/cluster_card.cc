@@ -7,6 +7,7 @@
 #include "absl/strings/strip.h"
 #include "admin/diagnosis/cluster.h"
 #include "admin/diagnosis/members.h"
+#include "admin/diagnosis/remote_text.h"
 #include "admin/diagnosis/wording.h"
 #include "admin/pages/html.h"
 #include "base/units_text.h"
@@ -47,6 +48,7 @@ std::string PageOf(const Member& member, const StreamList& list) {
     if (stream.node() != member.node() || !IsAnyHost(host)) continue;
     for (const std::string& peer : stream.addresses()) host = std::string(HostOf(HostPortOf(peer)));
   }
+  if (host.empty()) return "";
   return absl::StrCat(member.report().uses_tls() ? "https://" : "http://", host, port, "/");
 }
 

@@ -8,6 +8,7 @@
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "admin/diagnosis/members.h"
+#include "admin/diagnosis/remote_text.h"
 #include "base/clock.h"
 #include "transport/internal/adapter_api.h"
 #include "transport/wire/clean_text.h"
@@ -28,17 +29,11 @@ bool IsFigureName(absl::string_view name) {
          name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789_") == absl::string_view::npos;
 }
 
-// Makes all texts of a peer's report safe for logs and terminals.
-void CleanTexts(NodeReport* report) {
-  Application* const application = report->mutable_application();
-  std::vector<std::string*> texts = {report->mutable_admin_address(),
-                                     report->mutable_http_address(), report->mutable_alarm(),
-                                     report->mutable_version(), application->mutable_text()};
-  for (Figure& figure : *application->mutable_figures()) texts.push_back(figure.mutable_name());
-  for (Follower& follower : *report->mutable_followers()) {
-    if (follower.has_delay()) texts.push_back(follower.mutable_delay()->mutable_cause());
-  }
-  for (std::string* const text : texts) *text = CleanText(*text, text->size());
+// Makes a peer's report safe for logs, terminals, links and printed commands.
+void CleanReport(NodeReport* report) {
+  CleanTexts(report);
+  if (!IsHostPort(report->admin_address())) report->clear_admin_address();
+  if (!IsHostPort(report->http_address())) report->clear_http_address();
 }
 
 }  // namespace
@@ -92,7 +87,7 @@ void ReportExchange::Ask(const StreamList& list, int64_t now_ns, absl::Time now)
               received.report.node() != node) {
             return;
           }
-          CleanTexts(&received.report);
+          CleanReport(&received.report);
           received.time_ns = now_ns;
           MutexLock lock(&shared->mu);
           shared->reports[node] = std::move(received);

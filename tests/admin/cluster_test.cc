@@ -265,12 +265,6 @@ TEST_F(ClusterTest, FollowerKnowsThatAnotherOneIsSlowAndStaysHealthy) {
   EXPECT_TRUE(ProblemsElsewhere(list_, now).empty());
 }
 
-TEST(HostPortTest, SchemesAndPathAreRemoved) {
-  for (const char* address : {"[::1]:7", "app://[::1]:7", "app://https://[::1]:7/peers"}) {
-    EXPECT_EQ(HostPortOf(address), "[::1]:7");
-  }
-}
-
 TEST_F(ClusterTest, NodeThatAcceptsPlainTextHasAProblem) {
   list_.mutable_node()->set_accepts_plain_text(true);
   const auto problems = ProblemsOf(list_, absl::FromUnixSeconds(kNowS));

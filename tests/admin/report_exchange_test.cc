@@ -104,6 +104,13 @@ TEST_F(ReportExchangeTest, ControlCharactersInTheReportOfAPeerAreReplaced) {
   EXPECT_EQ(report.application().text(), "?leader");
 }
 
+TEST_F(ReportExchangeTest, AddressOfAPeerThatIsNoHostAndPortIsIgnored) {
+  Share("dns:///127.0.0.1:1?$(id)");
+  const Member peer = PeerAt(10000);
+  EXPECT_TRUE(peer.has_report());
+  EXPECT_EQ(peer.report().admin_address(), "");
+}
+
 TEST_F(ReportExchangeTest, ReportThatIsNotRenewedIsForgotten) {
   Share("first:1");
   ASSERT_TRUE(PeerAt(10000).has_report());

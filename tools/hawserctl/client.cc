@@ -13,10 +13,13 @@
 #include <utility>
 #include <vector>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "admin/diagnosis/members.h"
+#include "absl/strings/str_split.h"
+#include "admin/diagnosis/remote_text.h"
+#include "base/clean_text.h"
 #include "base/json_text.h"
 #include "base/read_file.h"
 #include "tools/hawserctl/address.h"
@@ -89,29 +92,51 @@ absl::StatusOr<std::shared_ptr<grpc::ChannelCredentials>> Credentials(
   return tls::TlsCredentials(options);
 }
 
+// Returns the name that the certificate of `node` has if `name` is that of another node.
+std::string ServerNameOf(const std::string& name, uint64_t node) {
+  const size_t slash = name.rfind('/');
+  return slash == std::string::npos ? name : absl::StrCat(name.substr(0, slash + 1), node);
+}
+
+absl::StatusOr<std::string> ReadToken(const std::string& path) {
+  const absl::StatusOr<std::string> text = ReadWholeFile(path);
+  if (!text.ok()) return text.status();
+  const absl::string_view token = TextIn(*text);
+  if (token.empty()) return absl::InvalidArgumentError(absl::StrCat(path, " is empty"));
+  if (!absl::c_all_of(token, absl::ascii_isgraph)) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        path, ": the token contains white space or characters that are not printable"));
+  }
+  return std::string(token);
+}
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<Client>> Client::Create(const ToolFlags& flags) {
-  std::unique_ptr<Client> client(new Client(flags));
   // Only some commands use more than one server.
-  const size_t comma = flags.address.find(',');
-  client->flags_.address = flags.address.substr(0, comma);
-  if (comma != std::string::npos) client->other_addresses_ = flags.address.substr(comma + 1);
-  if (!flags.token_file.empty()) {
-    const absl::StatusOr<std::string> token = ReadWholeFile(flags.token_file);
+  const std::pair<std::string, std::string> addresses =
+      absl::StrSplit(flags.address, absl::MaxSplits(',', 1));
+  absl::StatusOr<std::unique_ptr<Client>> client = CreateAt(flags, addresses.first, /*node=*/0);
+  if (client.ok()) (*client)->other_addresses_ = addresses.second;
+  return client;
+}
+
+absl::StatusOr<std::unique_ptr<Client>> Client::CreateAt(const ToolFlags& flags,
+                                                         const std::string& address,
+                                                         uint64_t node) {
+  std::unique_ptr<Client> client(new Client(flags));
+  client->flags_.address = address;
+  if (node != 0) client->flags_.tls_server_name = ServerNameOf(flags.tls_server_name, node);
+  const std::vector<absl::string_view> given = absl::StrSplit(flags.address, ',');
+  const bool is_trusted = !flags.tls_ca_file.empty() || absl::c_linear_search(given, address);
+  client->withholds_token_ = !flags.token_file.empty() && !is_trusted;
+  if (!flags.token_file.empty() && is_trusted) {
+    absl::StatusOr<std::string> token = ReadToken(flags.token_file);
     if (!token.ok()) return token.status();
-    client->token_ = std::string(TextIn(*token));
-    if (client->token_.empty()) {
-      return absl::InvalidArgumentError(absl::StrCat(flags.token_file, " is empty"));
-    }
-    if (!std::all_of(client->token_.begin(), client->token_.end(), absl::ascii_isgraph)) {
-      return absl::InvalidArgumentError(
-          absl::StrCat(flags.token_file,
-                       ": the token contains white space or characters that are not printable"));
-    }
+    client->token_ = *std::move(token);
   }
   absl::StatusOr<std::shared_ptr<grpc::ChannelCredentials>> credentials =
-      Credentials(flags, &client->certificate_problem_);
+      Credentials(client->flags_, &client->certificate_problem_);
   if (!credentials.ok()) return credentials.status();
   grpc::ChannelArguments arguments;
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
@@ -136,13 +161,22 @@ std::unique_ptr<grpc::ClientContext> Client::Context() const {
   return context;
 }
 
+bool Client::WasTokenWithheld(const grpc::Status& status) const {
+  return withholds_token_ && status.error_code() == grpc::StatusCode::UNAUTHENTICATED;
+}
+
 std::string Client::Cause(const grpc::Status& status) const {
+  if (WasTokenWithheld(status)) {
+    return absl::StrCat("it needs the token, which only the servers in --address get without TLS; ",
+                        "if ", flags_.address, " is your server, add it to --address");
+  }
   const bool needs_token = status.error_code() == grpc::StatusCode::UNAUTHENTICATED ||
                            absl::StrContains(status.error_message(), "neither this token");
-  if (needs_token && token_.empty()) {
-    return absl::StrCat(status.error_message(), "; set --token_file");
-  }
-  return CauseOf(status, !flags_.tls_ca_file.empty(), certificate_problem_);
+  const std::string cause =
+      needs_token && token_.empty()
+          ? absl::StrCat(status.error_message(), "; set --token_file")
+          : CauseOf(status, !flags_.tls_ca_file.empty(), certificate_problem_);
+  return CleanText(cause, cause.size());
 }
 
 int Client::Report(const grpc::Status& status) const {
@@ -163,7 +197,8 @@ int Client::Report(const grpc::Status& status) const {
           kExitFailed,
           absl::StrCat(flags_.address, " is not an admin server, or its version is too old"));
     default:
-      return Complain(kExitFailed, status.error_message());
+      return Complain(kExitFailed,
+                      CleanText(status.error_message(), status.error_message().size()));
   }
 }
 
@@ -175,14 +210,11 @@ int PrintJson(const google::protobuf::Message& message, bool compact) {
   return kExitOk;
 }
 
-std::string ServerNameOf(const std::string& name, uint64_t node) {
-  const size_t slash = name.rfind('/');
-  return slash == std::string::npos ? name : absl::StrCat(name.substr(0, slash + 1), node);
-}
-
 std::string PeerServerAt(const std::string& address, const std::string& known) {
   const std::string peer = admin::HostPortOf(address);
-  return absl::StrCat(peer.substr(0, peer.rfind(':')), ":", known.substr(known.rfind(':') + 1));
+  const std::string server =
+      absl::StrCat(peer.substr(0, peer.rfind(':')), ":", known.substr(known.rfind(':') + 1));
+  return admin::IsHostPort(server) ? server : "";
 }
 
 int LookUpNode(const ToolFlags& flags, const std::string& argument, admin::StreamList* list,

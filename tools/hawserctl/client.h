@@ -21,8 +21,14 @@ using Stub = admin::Admin::Stub;
 // A stub of the admin service with the credentials from the flags. Not thread-safe.
 class Client {
  public:
-  // Returns InvalidArgument if a flag or a file is invalid. Does not connect.
+  // Returns a client of the first server in --address, or InvalidArgument if a flag or a file is
+  // invalid. Does not connect.
   static absl::StatusOr<std::unique_ptr<Client>> Create(const ToolFlags& flags);
+  // Returns a client of the server at `address`, which must be that of `node` unless `node` is 0.
+  // Without TLS, nothing shows who listens there, so only a server in --address gets the token.
+  static absl::StatusOr<std::unique_ptr<Client>> CreateAt(const ToolFlags& flags,
+                                                          const std::string& address,
+                                                          uint64_t node);
 
   Stub* operator->() { return stub_.get(); }
 
@@ -30,6 +36,9 @@ class Client {
   std::unique_ptr<grpc::ClientContext> Context() const;
   // Returns a context with the token and no deadline.
   std::unique_ptr<grpc::ClientContext> EndlessContext() const;
+
+  // True if a call has failed with `status` because the server has not got the token of the flags.
+  bool WasTokenWithheld(const grpc::Status& status) const;
 
   // Returns why a call has failed with `status`, for an operator.
   std::string Cause(const grpc::Status& status) const;
@@ -43,6 +52,7 @@ class Client {
   ToolFlags flags_;
   std::string other_addresses_;  // Those in --address after the first one.
   std::string token_;
+  bool withholds_token_ = false;
   std::string certificate_problem_;  // Why a server may refuse the certificate, or empty.
   std::unique_ptr<Stub> stub_;
 };
@@ -65,11 +75,8 @@ int Call(const ToolFlags& flags, Method<Request, Response> method, const Request
 // stderr and returns the exit code of the program.
 [[nodiscard]] int PrintJson(const google::protobuf::Message& message, bool compact);
 
-// Returns the name that the certificate of `node` has if `name` is that of another node.
-std::string ServerNameOf(const std::string& name, uint64_t node);
-
 // Returns where the admin server of a peer is expected: at the host of `address`, with the port of
-// the admin server `known`. Both have the form host:port.
+// the admin server `known`. Returns "" if that gives no host:port.
 std::string PeerServerAt(const std::string& address, const std::string& known);
 
 // Reads `list` from the admin server, and calls FindNode with its nodes.

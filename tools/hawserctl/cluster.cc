@@ -15,6 +15,7 @@
 #include "absl/strings/str_split.h"
 #include "absl/time/clock.h"
 #include "admin/diagnosis/health.h"
+#include "admin/diagnosis/remote_text.h"
 #include "tools/hawserctl/client.h"
 #include "tools/hawserctl/cluster_text.h"
 #include "tools/hawserctl/command.h"
@@ -36,7 +37,7 @@ class ClusterSurvey {
   // reasons if no given server responds.
   bool Run() {
     for (const std::string& address : given_) {
-      const NodeResponse response = Ask(address, flags_.tls_server_name);
+      const NodeResponse response = Ask(address);
       if (response.error.empty()) {
         if (first_ == 0) first_ = response.list.node().node();
         cluster_ids_.insert(response.list.node().cluster_id());
@@ -89,41 +90,42 @@ class ClusterSurvey {
     for (auto& [node, response] : responses_) {
       if (!response.error.empty() || (node != first_ && !flags_.strict)) continue;
       const bool is_given = absl::c_linear_search(given_, response.address);
-      const NodeResponse newer =
-          is_given ? Ask(response.address, flags_.tls_server_name) : AskPeer(node);
+      const NodeResponse newer = is_given ? Ask(response.address) : AskPeer(node);
       if (newer.error.empty()) response = newer;
     }
   }
 
-  NodeResponse Ask(const std::string& address, const std::string& server_name) const {
-    ToolFlags flags = flags_;
-    flags.address = address;
-    flags.tls_server_name = server_name;
+  // Asks the server at `address`, which must be that of `node` unless `node` is 0.
+  NodeResponse Ask(const std::string& address, uint64_t node = 0) const {
     NodeResponse response;
     response.address = address;
-    const absl::StatusOr<std::unique_ptr<Client>> client = Client::Create(flags);
+    const absl::StatusOr<std::unique_ptr<Client>> client = Client::CreateAt(flags_, address, node);
     if (!client.ok()) {
       response.error = std::string(client.status().message());
       return response;
     }
     const grpc::Status status =
         (**client)->ListStreams((*client)->Context().get(), {}, &response.list);
+    admin::CleanTexts(&response.list);
     if (!status.ok()) response.error = (*client)->Cause(status);
+    response.lacks_token = (*client)->WasTokenWithheld(status);
     return response;
   }
 
   // Asks the server of a peer at each address where it may listen. If the server does not respond,
-  // returns the failure at the first address that cannot be that of another node.
+  // returns the failure at the first address that cannot be that of another node, or at one whose
+  // server needs the token.
   NodeResponse AskPeer(uint64_t node) const {
     const std::string& cluster_id = responses_.at(first_).list.node().cluster_id();
     NodeResponse failure;
     failure.error = "it was not found";
     for (const std::string& address : expected_.at(node)) {
-      NodeResponse response = Ask(address, ServerNameOf(flags_.tls_server_name, node));
+      NodeResponse response = Ask(address, node);
       if (response.error.empty()) {
         const admin::Node& found = response.list.node();
         if (found.node() == node && found.cluster_id() == cluster_id) return response;
-      } else if (failure.address.empty() && !IsExpectedOfAnother(node, address)) {
+      } else if ((failure.address.empty() || response.lacks_token) &&
+                 !IsExpectedOfAnother(node, address)) {
         failure = std::move(response);
       }
     }
@@ -142,7 +144,8 @@ class ClusterSurvey {
     Expect(node, response.address);
     // The nodes of a cluster report to each other where their admin servers listen.
     for (const admin::Member& member : response.list.cluster().members()) {
-      Expect(member.node(), member.report().admin_address());
+      const std::string& reported = member.report().admin_address();
+      Expect(member.node(), admin::IsHostPort(reported) ? reported : "");
     }
     for (const admin::Stream& stream : response.list.streams()) {
       if (stream.not_member()) continue;

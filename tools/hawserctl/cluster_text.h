@@ -16,7 +16,8 @@ namespace hawser::ctl {
 struct NodeResponse {
   std::string address;  // Empty if the server was not found.
   std::string error;
-  admin::StreamList list;  // Empty if there is an error.
+  admin::StreamList list;    // Empty if there is an error.
+  bool lacks_token = false;  // See Client::WasTokenWithheld.
 };
 using Responses = std::map<uint64_t, NodeResponse>;  // By node.
 

@@ -40,7 +40,7 @@ constexpr Command kCommands[] = {
      "Works at any member. Asks the servers in --address, which can be a list with commas, and\n"
      "then those of the other members. With --strict, also exits with 1 if there is no verdict,\n"
      "if two voters have no link, if a node still waits for RDMA, or if it is not known how far\n"
-     "a voter is behind.\n",
+     "a voter is behind. Without TLS, only the servers in --address get the token.\n",
      &RunCluster},
     {"metrics", "", "prints all metrics in the text format of Prometheus", "", &RunMetrics},
     {"watch", "[NODE...]", "prints changes of the streams until it is interrupted",

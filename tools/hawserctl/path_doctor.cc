@@ -3,12 +3,15 @@
 #include <algorithm>
 #include <cstdio>
 #include <memory>
+#include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_split.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
+#include "admin/diagnosis/remote_text.h"
 #include "tools/hawserctl/client.h"
 #include "tools/hawserctl/command.h"
 #include "tools/hawserctl/path_report.h"
@@ -24,21 +27,19 @@ constexpr int kReadsMax = 5;
 
 // One of the two nodes, and what it reports about its stream to the other.
 struct Side {
-  ToolFlags flags;  // With the address of its admin server.
+  std::unique_ptr<Client> client;
   uint64_t peer = 0;
   admin::Diagnosis before;
   admin::Diagnosis after;
 
   // Starts a measurement or reads its result. Prints nothing.
   grpc::Status Diagnose(bool measure, admin::Diagnosis* diagnosis) const {
-    absl::StatusOr<std::unique_ptr<Client>> client = Client::Create(flags);
-    if (!client.ok()) {
-      return {grpc::StatusCode::INVALID_ARGUMENT, std::string(client.status().message())};
-    }
     admin::DiagnoseStreamRequest request;
     request.set_node(peer);
     request.set_measure(measure);
-    return (**client)->DiagnoseStream((*client)->Context().get(), request, diagnosis);
+    grpc::Status status = (*client)->DiagnoseStream(client->Context().get(), request, diagnosis);
+    admin::CleanTexts(diagnosis);
+    return status;
   }
 
   bool running() const {
@@ -48,42 +49,40 @@ struct Side {
   }
 };
 
-// Returns the addresses at which the admin server of the peer may listen. `given` are those in
-// --address, and `list` is the response of the first one.
-std::vector<std::string> PeerServers(const std::vector<std::string>& given,
-                                     const admin::StreamList& list, const admin::Stream& stream) {
+// Returns the addresses at which the admin server of the peer may listen. `list` is the response of
+// the first server in --address.
+std::vector<std::string> PeerServers(const ToolFlags& flags, const admin::StreamList& list,
+                                     const admin::Stream& stream) {
+  const std::vector<std::string> given = absl::StrSplit(flags.address, ',');
   std::vector<std::string> servers(given.begin() + 1, given.end());
   for (const admin::Member& member : list.cluster().members()) {
     const std::string& reported = member.report().admin_address();
-    if (member.node() == stream.node() && !reported.empty()) servers.push_back(reported);
+    if (member.node() == stream.node() && admin::IsHostPort(reported)) servers.push_back(reported);
   }
   if (given.size() > 1) return servers;
   for (const std::string& address : stream.addresses()) {
-    servers.push_back(PeerServerAt(address, given[0]));
+    std::string server = PeerServerAt(address, given[0]);
+    if (!server.empty()) servers.push_back(std::move(server));
   }
   return servers;
 }
 
-// Gives `to` the names that `from`, the other side, has. A node of an earlier version has none.
-void ShareNames(const admin::Diagnosis& from, admin::Diagnosis* to) {
-  if (to->node().name().empty()) to->mutable_node()->set_name(from.stream().name());
-  if (to->stream().name().empty()) to->mutable_stream()->set_name(from.node().name());
-}
-
-// Starts the measurement of the peer. Returns false if its admin server is not found.
-bool FindPeer(const std::vector<std::string>& servers, const Side& near, Side* far) {
-  far->peer = near.before.node().node();
-  far->flags = near.flags;
-  far->flags.tls_server_name = ServerNameOf(near.flags.tls_server_name, near.peer);
-  for (const std::string& address : servers) {
-    far->flags.address = address;
-    if (far->Diagnose(/*measure=*/true, &far->before).ok() &&
-        far->before.node().node() == near.peer &&
-        far->before.node().cluster_id() == near.before.node().cluster_id()) {
-      return true;
+// Starts the measurement of the peer, and returns its side. Returns nothing if its admin server is
+// not found. Sets `refusal` if a server has refused the call because it has not got the token.
+std::optional<Side> FindPeer(const ToolFlags& flags, const admin::StreamList& list,
+                             const Side& near, std::string* refusal) {
+  for (const std::string& address : PeerServers(flags, list, near.before.stream())) {
+    absl::StatusOr<std::unique_ptr<Client>> client = Client::CreateAt(flags, address, near.peer);
+    if (!client.ok()) continue;
+    Side far{*std::move(client), near.before.node().node(), {}, {}};
+    const grpc::Status status = far.Diagnose(/*measure=*/true, &far.before);
+    if (status.ok() && far.before.node().node() == near.peer &&
+        far.before.node().cluster_id() == near.before.node().cluster_id()) {
+      return far;
     }
+    if (far.client->WasTokenWithheld(status)) *refusal = far.client->Cause(status);
   }
-  return false;
+  return std::nullopt;
 }
 
 }  // namespace
@@ -92,18 +91,15 @@ int RunPathDoctor(const ToolFlags& flags, const std::string& argument) {
   admin::StreamList list;
   uint64_t node = 0;
   if (const int error = LookUpNode(flags, argument, &list, &node); error != 0) return error;
-  const std::vector<std::string> given = absl::StrSplit(flags.address, ',');
-  std::vector<Side> sides(1);
-  sides[0].flags = flags;
-  sides[0].flags.address = given[0];
-  sides[0].peer = node;
-  const absl::StatusOr<std::unique_ptr<Client>> client = Client::Create(sides[0].flags);
+  absl::StatusOr<std::unique_ptr<Client>> client = Client::Create(flags);
   if (!client.ok()) return Complain(kExitUsage, client.status().message());
+  std::vector<Side> sides;
+  sides.push_back({*std::move(client), node, {}, {}});
   const grpc::Status status = sides[0].Diagnose(/*measure=*/true, &sides[0].before);
-  if (!status.ok()) return (*client)->Report(status);
-  Side far;
-  if (FindPeer(PeerServers(given, list, sides[0].before.stream()), sides[0], &far)) {
-    sides.push_back(far);
+  if (!status.ok()) return sides[0].client->Report(status);
+  std::string refusal;
+  if (std::optional<Side> far = FindPeer(flags, list, sides[0], &refusal)) {
+    sides.push_back(*std::move(far));
   }
 
   admin::PathReport report;
@@ -111,18 +107,14 @@ int RunPathDoctor(const ToolFlags& flags, const std::string& argument) {
   for (Side& side : sides) {
     for (int reads = 1;; ++reads) {
       const grpc::Status read = side.Diagnose(/*measure=*/false, &side.after);
-      if (!read.ok()) return (*client)->Report(read);
+      if (!read.ok()) return side.client->Report(read);
       if (!side.running() || reads == kReadsMax) break;
       absl::SleepFor(kWait);
     }
     SetIncreases(side.before, &side.after);
     *report.add_nodes() = side.after;
   }
-  if (report.nodes_size() == 2) {
-    ShareNames(report.nodes(0), report.mutable_nodes(1));
-    ShareNames(report.nodes(1), report.mutable_nodes(0));
-  }
-  AddFindings(&report);
+  AddFindings(&report, refusal);
   if (flags.json) {
     if (const int error = PrintJson(report, /*compact=*/false); error != 0) return error;
   } else {

@@ -12,6 +12,7 @@
 #include "absl/strings/substitute.h"
 #include "admin/diagnosis/health.h"
 #include "admin/diagnosis/members.h"
+#include "admin/diagnosis/remote_text.h"
 #include "admin/diagnosis/wording.h"
 #include "base/units_text.h"
 #include "tools/hawserctl/stream_text.h"
@@ -31,8 +32,7 @@ constexpr int64_t kFarNs = 1000000;
 // A follower that has lacked entries for longer is behind.
 constexpr int64_t kBehindMs = 1000;
 
-// What to do if messages are not sent on RDMA. $0 is this node, $1 is the peer, and $2 is the
-// peer as an argument.
+// What to do if messages are not sent on RDMA. $0 is this node, and $1 is the peer.
 struct ReasonAdvice {
   LinkReason reason;
   const char* kind;
@@ -43,8 +43,8 @@ constexpr ReasonAdvice kReasons[] = {
     {LinkReason::kNoRdmaHere, kNote, "hawserctl doctor    # on the machine of node $0"},
     {LinkReason::kNoRdmaThere, kNote, "hawserctl doctor    # on the machine of node $1"},
     {LinkReason::kRdmaSlower, kNote, "nothing to do with soft-RoCE; it is slower than TCP"},
-    {LinkReason::kPinned, kNote, "hawserctl release $2    # with the admin server of node $0"},
-    {LinkReason::kPinUnmet, kBad, "hawserctl release $2    # with the admin server of node $0"},
+    {LinkReason::kPinned, kNote, "hawserctl release $1    # with the admin server of node $0"},
+    {LinkReason::kPinUnmet, kBad, "hawserctl release $1    # with the admin server of node $0"},
     {LinkReason::kRdmaFailed, kBad, "hawserctl doctor    # on both machines"},
     {LinkReason::kRdmaFlapping, kBad, "hawserctl doctor    # on both machines"},
 };
@@ -140,9 +140,10 @@ class PathExamination {
   std::string TcpAdvice() const {
     if (stream_.addresses().empty()) return "add an address of the peer";
     const std::string address = admin::HostPortOf(stream_.addresses(0));
+    if (!admin::IsHostPort(address)) return "check the address of the peer";
     const size_t colon = address.rfind(':');
     return absl::StrCat("nc -vz ", address.substr(0, colon), " ", address.substr(colon + 1),
-                        "    # on the machine of node ", admin::NameOf(node_.node()));
+                        "    # on the machine of node ", admin::ArgumentFor(node_.node()));
   }
 
   void NotConnected() {
@@ -175,7 +176,7 @@ class PathExamination {
       absl::StrAppend(&text, " (", stream_.rdma_text(), ")");
     }
     Add(known->kind, text,
-        absl::Substitute(known->advice, admin::NameOf(node_.node()), admin::NameOf(stream_),
+        absl::Substitute(known->advice, admin::ArgumentFor(node_.node()),
                          admin::ArgumentFor(stream_)));
   }
 
@@ -190,7 +191,8 @@ class PathExamination {
   }
 
   void Receiver() {
-    const std::string node = absl::StrCat("    # on the machine of node ", admin::NameOf(stream_));
+    const std::string node =
+        absl::StrCat("    # on the machine of node ", admin::ArgumentFor(stream_));
     if (stream_.stalled()) {
       Add(kBad, "frames of the peer arrive, but it acknowledges nothing",
           absl::StrCat("gdb -p PID -batch -ex 'thread apply all backtrace'", node));
@@ -216,13 +218,14 @@ class PathExamination {
   void Incomplete(admin::LinkKind kind) {
     const std::string text =
         absl::StrCat("the measurement on ", LinkText(kind), " was not completed");
-    if (kind != admin::LINK_GRPC || stream_.addresses().empty()) {
+    const std::string address =
+        stream_.addresses().empty() ? "" : admin::HostPortOf(stream_.addresses(0));
+    if (kind != admin::LINK_GRPC || address.empty()) {
       return Add(kBad, text, "hawserctl events    # shows whether the link has failed");
     }
-    const std::string address = admin::HostPortOf(stream_.addresses(0));
     Add(kBad, absl::StrCat(text, "; the network may drop large packets"),
         absl::StrCat("ping -M do -s 1472 ", address.substr(0, address.rfind(':')),
-                     "    # on the machine of node ", admin::NameOf(node_.node()),
+                     "    # on the machine of node ", admin::ArgumentFor(node_.node()),
                      "; without a response, lower the MTU of the interface"));
   }
 
@@ -321,12 +324,16 @@ void SetIncreases(const admin::Diagnosis& before, admin::Diagnosis* after) {
   }
 }
 
-void AddFindings(admin::PathReport* report) {
+void AddFindings(admin::PathReport* report, const std::string& refusal) {
   for (const admin::Diagnosis& node : report->nodes()) PathExamination(node, report).Run();
   if (report->nodes_size() == 2) return;
   admin::Finding* const finding = report->add_findings();
   finding->set_kind(kNote);
-  finding->set_text("the admin server of the peer was not found, so only one direction was tested");
+  finding->set_text(
+      refusal.empty()
+          ? "the admin server of the peer was not found, so only one direction was tested"
+          : absl::StrCat("only one direction was tested, because the admin server of the peer ",
+                         "has refused the call: ", refusal));
   finding->set_advice("--address=ADDRESS,ADDRESS_OF_THE_PEER    # host:port of both admin servers");
 }
 

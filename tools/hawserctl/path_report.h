@@ -13,8 +13,9 @@ namespace hawser::ctl {
 // Sets the increase of each counter in `after` since `before`.
 void SetIncreases(const admin::Diagnosis& before, admin::Diagnosis* after);
 
-// Adds the findings that follow from report->nodes(), which contains one or two nodes.
-void AddFindings(admin::PathReport* report);
+// Adds the findings that follow from report->nodes(), which contains one or two nodes. `refusal` is
+// why the admin server of the second node has refused, or empty.
+void AddFindings(admin::PathReport* report, const std::string& refusal = "");
 
 // Returns a table with a column for each direction, and the findings. `columns` is the width of the
 // terminal, or 0.

@@ -147,6 +147,26 @@ TEST_F(HawserctlTest, NodeOfAnotherClusterIsNotTakenForThePeer) {
   }
 }
 
+TEST_F(HawserctlTest, OnlyServersInAddressGetTheTokenWithoutTls) {
+  admin::AdminOptions options = WithToken();
+  options.read_token_file = options.change_token_file;
+  const auto other = admin::AdminServer::Start(pair_.b.get(), options);
+  ASSERT_TRUE(other.ok()) << other.status();
+  const std::string address = (*other)->listen_address();
+  ASSERT_TRUE(WaitUntil([&] { return absl::StrContains(Run("streams --json").output, address); }));
+  const std::string advice = absl::StrCat("if ", address, " is your server, add it to --address");
+  for (const auto& [command, text] :
+       {std::pair{" cluster", "\nnode 2 ("}, {" doctor 2", "  node 2 to node 1\n"}}) {
+    const std::string found = Run(Token() + command).output;
+    EXPECT_TRUE(absl::StrContains(found, advice)) << found;
+    const std::string given = RunAt(absl::StrCat("--address=", pair_.admin->listen_address(), ",",
+                                                 address, " ", Token(), command))
+                                  .output;
+    EXPECT_TRUE(absl::StrContains(given, text)) << given;
+    EXPECT_FALSE(absl::StrContains(given, "token")) << given;
+  }
+}
+
 TEST_F(HawserctlTest, PeerThatDoesNotExistIsAnError) {
   Expect(Run("watch 2 9 --updates=1"), 1, "node 9 is not a peer");
   Expect(Run("events 9"), 1, "node 9 is not a peer");

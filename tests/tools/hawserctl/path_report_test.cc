@@ -120,6 +120,17 @@ TEST(PathReportTest, MissingConnectionIsExplained) {
   EXPECT_THAT(Explain(node), HasSubstr("not connected"));
 }
 
+TEST(PathReportTest, CommandsHaveNoAddressOrNameThatAShellWouldInterpret) {
+  admin::Diagnosis node = Healthy(1, 2);
+  node.mutable_node()->set_name("$(id)");
+  node.mutable_stream()->set_lacks_grpc(true);
+  ExpectFinding(node, "gRPC does not\n", "nc -vz 10.0.0.2 7001    # on the machine of node 1\n");
+  node.mutable_stream()->set_addresses(0, "app://$(id):7001");
+  ExpectFinding(node, "gRPC does not\n", "check the address of the peer\n");
+  node.mutable_stream()->mutable_links(0)->mutable_measured()->set_state("running");
+  ExpectFinding(node, "on grpc was not completed\n", "hawserctl events");
+}
+
 TEST(PathReportTest, DeadGrpcLinkIsBadAlthoughRdmaWorks) {
   admin::Diagnosis node = Healthy(1, 2);
   node.mutable_stream()->set_lacks_grpc(true);
