@@ -36,8 +36,7 @@ if(NOT HAWSER_RDMA)
 endif()
 # The check has a unit of its own, which another core can compile meanwhile.
 add_library(bench_check OBJECT ${check} ${check_proto_source}
-  ${hawser_tree}/tools/hawserctl/doctor_facts.cc ${hawser_tree}/tools/hawserctl/doctor_report.cc
-  ${hawser_tree}/tools/hawserctl/old_names.cc)
+  ${hawser_tree}/tools/hawserctl/doctor_facts.cc ${hawser_tree}/tools/hawserctl/doctor_report.cc)
 hawser_benchmark(bench_check)
 target_compile_options(bench_check PRIVATE -Og)
 add_executable(replicate ${sources} baselines/epoll_set.cc ${hawser_tree}/codec/msgapp_v2.cc

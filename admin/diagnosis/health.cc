@@ -59,7 +59,7 @@ void AddProblemsOf(const Node& node, const Stream& stream, absl::Time now,
         "has no working gRPC link, so a failure of RDMA would stop the stream");
   }
   if (stream.fallen_back()) {
-    add(Problem::About::kFallback, absl::StrCat("uses gRPC instead of RDMA: ", RdmaCause(stream)));
+    add(Problem::About::kFallback, absl::StrCat("uses gRPC instead of RDMA: ", stream.rdma_text()));
   }
   for (const Link& link : stream.links()) {
     if (link.up() && ExpiresSoon(link.certificate_expires_s(), now)) {

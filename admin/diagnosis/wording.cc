@@ -41,18 +41,13 @@ std::string LinksNote(const StreamList& list) {
   return absl::c_any_of(list.streams(), &IsGrpcOnly) ? "without RDMA" : "";
 }
 
-const std::string& RdmaCause(const Stream& stream) {
-  // A node of an earlier version has no text while a new RDMA link is measured.
-  return stream.rdma_text().empty() ? stream.last_fallback().cause() : stream.rdma_text();
-}
-
 bool IsCauseReported(const Stream& stream) {
   return absl::StartsWith(stream.rdma_text(), "node ") &&
          absl::StrContains(stream.rdma_text(), " reports: ");
 }
 
 std::string LinkReasonNote(const Stream& stream) {
-  if (stream.fallen_back()) return absl::StrCat("rdma failed: ", RdmaCause(stream));
+  if (stream.fallen_back()) return absl::StrCat("rdma failed: ", stream.rdma_text());
   if (stream.link() == LINK_GRPC && IsCauseReported(stream) &&
       !HasLinkReason(stream, LinkReason::kPinned)) {
     return stream.rdma_text();

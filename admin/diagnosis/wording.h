@@ -29,8 +29,6 @@ std::string LinksNote(const StreamList& list);
 std::string LinkNote(const Stream& stream);
 // Returns why `stream` uses its link, even if that is obvious.
 std::string LinkReasonNote(const Stream& stream);
-// Returns why `stream`, which has fallen back, does not use RDMA.
-const std::string& RdmaCause(const Stream& stream);
 // Returns true if the peer has found the cause in `rdma_text`, which then begins with its name.
 bool IsCauseReported(const Stream& stream);
 // Returns true if the link of this kind is up, whether it is used or not.

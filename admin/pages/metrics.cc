@@ -307,8 +307,6 @@ constexpr FigureOf<Stream> kStreamFigures[] = {
      [](const Stream& stream, Emit emit) {
        emit("handled", D(stream.snapshots().handled()));
        emit("failed", D(stream.snapshots().failed()));
-       // Always 0. Dashboards of earlier versions query it.
-       emit("too_large", D(stream.snapshots().too_large()));
      }},
     {"hawser_peer_certificate_expiry_timestamp_seconds", kGauge, nullptr,
      "When the certificate of the peer or its CA expires. Missing without TLS.",

@@ -251,7 +251,8 @@ TEST_F(StatusPageTest, CauseOfAFallbackIsStatedOnceDuringAndAfterIt) {
     for (const char* link_reason : {"pinned", LinkReasonText(LinkReason::kRdmaFailed)}) {
       stream->set_link_reason(link_reason);
       for (const bool fallen_back : {true, false}) {
-        stream->set_fallen_back(fallen_back);
+        // A stream that has fallen back always has a cause.
+        stream->set_fallen_back(fallen_back && !stream->rdma_text().empty());
         expect_once();
       }
     }

@@ -66,7 +66,7 @@ TEST(StreamProtoTest, EveryFieldOfAStreamIsFilled) {
   peer.window_mode = "words";
   peer.entries_acknowledged = 16;
   peer.down_ms = peer.silent_ms = 17;
-  peer.snapshots = {18, 19, 20};
+  peer.snapshots = {18, 19};
   peer.down_reason = CloseReason::kPeerSilent;
   peer.down_text = "words";
   Stream stream;

@@ -88,7 +88,7 @@ void AddCounters(uint64_t n, PeerStatus* peer) {
   peer->calls_done[static_cast<int>(CallStatus::kNotSent)] = 72;
   peer->calls_received = 73;
   peer->answers_late = 74;
-  peer->snapshots = {75, 76, 77};
+  peer->snapshots = {75, 76};
   peer->compression = {7800, 790, 180, 81, 8200};
 }
 

@@ -15,7 +15,7 @@
 #include "admin/diagnosis/wording.h"
 #include "admin/server/stream_proto.h"
 #include "base/units_text.h"
-#include "tools/hawserctl/compat_cluster.h"
+#include "tools/hawserctl/peers_as_members.h"
 
 namespace hawser::ctl {
 namespace {
@@ -97,8 +97,8 @@ uint64_t NodeWithMembers(uint64_t first, const Responses& responses) {
   return found;
 }
 
-// Gives the members of the node `source` to the members that have none, such as those of earlier
-// versions. Removes the responses of other nodes.
+// Gives the members of the node `source` to the members that have none. Removes the responses of
+// other nodes.
 void ShareMembers(uint64_t source, Responses* responses) {
   const admin::Node& listed = responses->at(source).list.node();
   for (auto entry = responses->begin(); entry != responses->end();) {
@@ -194,14 +194,14 @@ void AddFallbacks(const Responses& responses, admin::Cluster* cluster) {
       const std::string own = admin::NameOf(response.list.node());
       const std::string peer = admin::NameOf(stream);
       const bool is_lower = node < stream.node();
-      // The node with the lower id comes first. Only it knows the cause in an earlier version.
+      // The node with the lower id comes first.
       findings.emplace(
           std::pair(std::min(node, stream.node()), std::max(node, stream.node())),
           absl::StrCat(
               "Nodes ", is_lower ? own : peer, " and ", is_lower ? peer : own,
               " use gRPC instead of RDMA; ",
               admin::IsCauseReported(stream) ? "" : absl::StrCat("node ", own, " reports: "),
-              admin::RdmaCause(stream), "."));
+              stream.rdma_text(), "."));
     }
   }
   for (const auto& [pair, finding] : findings) cluster->add_findings(finding);

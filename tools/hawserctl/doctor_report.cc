@@ -13,7 +13,6 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "base/json_text.h"
-#include "tools/hawserctl/old_names.h"
 
 namespace hawser::ctl {
 namespace {
@@ -504,7 +503,6 @@ absl::StatusOr<std::string> ReportJson(const HostFacts& facts, const Report& rep
   Set("round_trips", test.round_trips, times);
   TimesJson("grpc", test.grpc, times);
   TimesJson("rdma", test.rdma, times);
-  AddOldNames(&json);
   return JsonText(json, /*compact=*/false);
 }
 

@@ -160,7 +160,7 @@ class PathExamination {
       return Add(kNote, absl::StrCat("RDMA is used, but ", stream_.rdma_text()), "");
     }
     if (stream_.fallen_back()) {
-      return Add(kBad, absl::StrCat("gRPC is used instead of RDMA: ", admin::RdmaCause(stream_)),
+      return Add(kBad, absl::StrCat("gRPC is used instead of RDMA: ", stream_.rdma_text()),
                  "hawserctl doctor    # on both machines");
     }
     if (IsWithoutRdma(*report_)) return Add(kOk, "gRPC is used", "");

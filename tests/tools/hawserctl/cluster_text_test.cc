@@ -14,7 +14,7 @@ namespace {
 
 const absl::Time kNow = absl::UnixEpoch() + absl::Hours(24 * 20000);
 
-// Returns the responses of three nodes of an earlier version, which send no reports to each other.
+// Returns the responses of three nodes that have no members, and no reports of each other.
 // If `down` is not 0, this node does not respond.
 Responses ThreeNodes(uint64_t down) {
   Responses responses;
@@ -50,7 +50,7 @@ void SetVoters(uint64_t node, const std::vector<uint64_t>& voters, Responses* re
   admin::ApplyMembers(list);
 }
 
-TEST(ClusterTextTest, NodesOfEarlierVersionsHaveAVerdictOnlyInJson) {
+TEST(ClusterTextTest, NodesWithoutMembersHaveAVerdictOnlyInJson) {
   Responses all = ThreeNodes(0);
   all[1].list.mutable_node()->set_leads(true);
   const admin::Cluster healthy = JudgeCluster(1, all, kNow);
@@ -64,7 +64,7 @@ TEST(ClusterTextTest, NodesOfEarlierVersionsHaveAVerdictOnlyInJson) {
             "node 3 (10.0.0.3:7101): up\n");
 }
 
-TEST(ClusterTextTest, NodesOfEarlierVersionsGetTheMembersOfAnotherNode) {
+TEST(ClusterTextTest, NodesWithoutMembersGetThoseOfAnotherNode) {
   Responses all = ThreeNodes(0);
   all[2].list.mutable_node()->set_leads(true);
   SetVoters(3, {1, 2, 3}, &all);

@@ -307,13 +307,9 @@ TEST(DoctorReportTest, JsonHasReasonFindingsAndDevices) {
   EXPECT_EQ(device.at("name").string_value(), "mlx5_0");
   const auto& port = device.at("ports").list_value().values(0).struct_value().fields();
   EXPECT_EQ(port.at("gids").list_value().values_size(), 2);
-  for (const char* const name : {"self_test", "selfTest"}) {
-    const auto& times = fields.at(name).struct_value().fields().at("rdma").struct_value().fields();
-    EXPECT_EQ(times.at("median_us").number_value(), 6);
-    EXPECT_EQ(times.at("medianUs").number_value(), 6);
-  }
+  const auto& times = fields.at("self_test").struct_value().fields().at("rdma").struct_value();
+  EXPECT_EQ(times.fields().at("median_us").number_value(), 6);
   EXPECT_TRUE(device.at("may_be_opened").bool_value());
-  EXPECT_TRUE(device.at("mayBeOpened").bool_value());
 }
 
 TEST(DoctorReportTest, CardOnAnotherNumaNodeIsNamed) {

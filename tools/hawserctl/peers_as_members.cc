@@ -1,4 +1,4 @@
-#include "tools/hawserctl/compat_cluster.h"
+#include "tools/hawserctl/peers_as_members.h"
 
 #include <set>
 #include <string>

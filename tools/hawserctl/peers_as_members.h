@@ -1,8 +1,8 @@
-#ifndef HAWSER_TOOLS_HAWSERCTL_COMPAT_CLUSTER_H_
-#define HAWSER_TOOLS_HAWSERCTL_COMPAT_CLUSTER_H_
+#ifndef HAWSER_TOOLS_HAWSERCTL_PEERS_AS_MEMBERS_H_
+#define HAWSER_TOOLS_HAWSERCTL_PEERS_AS_MEMBERS_H_
 
-// Keeps the JSON output and the exit code of the command cluster for programs that set no members.
-// Both take the peers of one node for the members.
+// If a program sets no members, the JSON output and the exit code of the command cluster take the
+// peers of one node for the members.
 
 #include <cstdint>
 
@@ -21,4 +21,4 @@ void CheckForUnknownLeader(const admin::StreamList& list, admin::Cluster* cluste
 
 }  // namespace hawser::ctl
 
-#endif  // HAWSER_TOOLS_HAWSERCTL_COMPAT_CLUSTER_H_
+#endif  // HAWSER_TOOLS_HAWSERCTL_PEERS_AS_MEMBERS_H_
