@@ -15,6 +15,15 @@ struct FurtherFields {
   std::vector<std::string> of_entries;  // Is empty, or has one element for each entry.
 };
 
+// How many fields the plain structs of a port have beyond those that plain_fields.h lists.
+struct FurtherFieldCounts {
+  int of_message = 0;
+  int of_entry = 0;
+  int of_snapshot = 0;
+  int of_metadata = 0;
+  int of_conf_state = 0;
+};
+
 }  // namespace hawser
 
 #endif  // HAWSER_ADAPTERS_RAFT_NETWORK_FURTHER_FIELDS_H_

@@ -36,9 +36,10 @@ namespace hawser {
 //   conf_state  voters or nodes, [learners, voters_outgoing, learners_next, auto_leave]
 //
 // If a struct has another field, the build fails and names that struct. Then pass a derived struct
-// to RaftNetwork, which is not checked. It can be empty if the field need not arrive:
+// to RaftNetwork, which counts such fields. It needs the two functions if the fields must arrive:
 //
 //   struct MyFields : hawser::PlainFields<Message> {
+//     static constexpr hawser::FurtherFieldCounts kFurtherCounts = {/*of_message=*/1};
 //     static absl::Status GetFurther(const Message& message, hawser::MessageType,
 //                                    hawser::FurtherFields* further) {
 //       further->of_message = message.trace;
@@ -50,9 +51,11 @@ namespace hawser {
 //     }
 //   };
 //
-// These two functions replace those that convert the optional fields of Message and Entry.
+// The optional fields arrive in any case. All members must have the same Fields.
 template <typename Message>
 struct PlainFields : raft_network_internal::CommonFields<Message> {
+  static constexpr FurtherFieldCounts kFurtherCounts = {};
+
   // Returns "INDEX;TERM;VOTER,...;LEARNER,...". A joint configuration adds
   // ";OUTGOING_VOTER,...;NEXT_LEARNER,...;AUTO_LEAVE", which a node refuses if it would drop them.
   static std::string SnapshotMetadata(const Message& message) {

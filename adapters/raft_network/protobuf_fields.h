@@ -41,9 +41,9 @@ struct ProtobufFields : raft_network_internal::CommonFields<Message> {
     return message->mutable_snapshot()->mutable_metadata()->ParseFromString(metadata);
   }
 
-  // Optional. Stores what the functions above leave out in `further`, which is empty at first.
-  // `type` is that of the view. After an error, the message is not sent, and the error is logged.
-  // A struct for a class with other names inherits neither this function nor the next.
+  // Stores what the functions above leave out in `further`, which is empty at first. `type` is that
+  // of the view. After an error, the message is not sent, and the error is logged. Only a class
+  // with other names needs its own version of this function and the next.
   template <typename Class = Message, typename = raft_network_internal::IfKnownNames<Class>>
   static absl::Status GetFurther(const Message& message, MessageType type, FurtherFields* further) {
     raft_network_internal::FindFurther(message, type == MessageType::kSnap, further);

@@ -32,6 +32,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "absl/time/time.h"
+#include "adapters/raft_network/internal/common_fields.h"
 #include "adapters/raft_network/internal/conf_state.h"
 #include "adapters/raft_network/internal/conversion.h"
 #include "adapters/raft_network/internal/inbox.h"
@@ -45,9 +46,10 @@
 
 namespace hawser {
 
-// The network of one Raft group. Owns the transport, and a queue of what the transport has
-// received. Message is a protobuf class or a plain struct. Fields converts it: protobuf_fields.h
-// and plain_fields.h have the defaults, and describe how to write another conversion.
+// The network of one Raft, which is group 0. Owns the transport, and a queue of what the transport
+// has received. Message is a protobuf class or a plain struct. Fields converts it:
+// protobuf_fields.h and plain_fields.h have the defaults, and describe how to write another
+// conversion.
 //
 // Call Start first and only once, and all methods except Wake on the Raft's thread.
 template <typename Message, typename Fields = raft_network_internal::DefaultFields<Message>>
@@ -72,8 +74,13 @@ class RaftNetwork : private RaftHandler {
   };
 
   explicit RaftNetwork(Raft raft) : raft_(std::move(raft)) {
-    if constexpr (std::is_same_v<Fields, PlainFields<Message>>) {
-      raft_network_internal::RequireKnownFields(Message{});
+    if constexpr (std::is_base_of_v<PlainFields<Message>, Fields>) {
+      static_cast<void>(&raft_network_internal::RequireKnownFields<Message, Fields>);
+    }
+    // Only a ViewOf of the application can translate the numbers.
+    if constexpr (raft_network_internal::kDetected<raft_network_internal::CommonViewOf, Fields,
+                                                   Message>) {
+      raft_network_internal::RequireEtcdNumbers<Message>();
     }
   }
 
@@ -94,12 +101,6 @@ class RaftNetwork : private RaftHandler {
     transport_ = *std::move(transport);
     sender_.emplace(transport_.get(), &warnings_);
     if (options_.loop_mode == LoopMode::kShared) inbox_.WaitIn(transport_.get());
-    WarnOfTypeNumbers();
-    if constexpr (Conversion::kMissesFurther) {
-      warnings_.Write(
-          "only the fields of your ViewOf and SnapshotMetadata arrive, because your Fields has no "
-          "public GetFurther and SetFurther for these messages; see protobuf_fields.h");
-    }
     for (const NodeId node : removed) Remove(node, Cause::kRestored);
     for (const auto& [node, address] : addresses) {
       if (absl::Status status = SetPeer(node, address); !status.ok()) return status;
@@ -123,21 +124,17 @@ class RaftNetwork : private RaftHandler {
   //
   // If its fields have other names than in plain_fields.h, copy them to a struct with those names.
   // Otherwise, a struct fails the build, and a protobuf message removes nobody and logs a warning.
-  //
-  // Deprecated: a list of ids sets only the voters, and removes nobody.
-  template <typename ConfState = std::vector<NodeId>>
+  template <typename ConfState>
   void SetMembers(const ConfState& conf_state) {
-    if constexpr (raft_network_internal::kIsConfState<ConfState>) {
-      const auto lists = raft_network_internal::ConfigurationOf(conf_state);
-      if (raft_network_internal::HasOtherFields(conf_state)) {
-        warnings_.Repeat("ConfState", "a ConfState has an unknown field, so it removes no member");
-      } else {
-        RemoveDeparted(lists);
-      }
-      ShowMembers(lists);
+    static_assert(raft_network_internal::kIsConfState<ConfState>,
+                  "SetMembers takes the Raft's ConfState, which has `voters` or `nodes`");
+    const auto lists = raft_network_internal::ConfigurationOf(conf_state);
+    if (raft_network_internal::HasOtherFields(conf_state)) {
+      warnings_.Repeat("ConfState", "a ConfState has an unknown field, so it removes no member");
     } else {
-      SetMembers<ConfState>(conf_state, {});
+      RemoveDeparted(lists);
     }
+    ShowMembers(lists);
   }
 
   // Returns the ids of the removed members. Store them with each snapshot and pass them to Start,
@@ -183,6 +180,10 @@ class RaftNetwork : private RaftHandler {
       warnings_.Repeat("overflow", absl::StrCat("the Raft is too slow, so its queue has dropped ",
                                                 arrivals.dropped, " messages in an overflow"));
     }
+    if (arrivals.with_other_group.has_value()) {
+      warnings_.Repeat("group", absl::StrCat("messages of node ", *arrivals.with_other_group,
+                                             " are dropped, because their group is not 0"));
+    }
     if (!arrivals.removed || std::exchange(ended_, true)) return;
     // A leader's last messages tell the others of its removal. Until then, they count its vote.
     transport_->Stop(absl::Seconds(5));
@@ -195,41 +196,14 @@ class RaftNetwork : private RaftHandler {
     inbox_.Put([](Arrivals&) {});
   }
 
-  // --- Deprecated ---
-
-  // Deprecated: pass the ConfState. Sets the members for the verdict, and removes nobody.
-  template <typename Ids = std::vector<NodeId>>
-  void SetMembers(const Ids& voters, const Ids& learners) {
-    ShowMembers({std::vector<NodeId>(std::begin(voters), std::end(voters)),
-                 std::vector<NodeId>(std::begin(learners), std::end(learners)),
-                 {},
-                 {}});
-  }
-
-  // Deprecated: pass the ConfState to SetMembers, because a joint change still needs the members
-  // that it removes. Removes `node` at once, until SetAddress is called for it.
-  void RemoveMember(NodeId node) { Remove(node, Cause::kNamed); }
-
  private:
-  using Converter = typename raft_network_internal::Successor<Fields>::Type;
-  using Conversion = raft_network_internal::Conversion<Message, Converter>;
-  using Snapshots = raft_network_internal::Snapshots<Message, Converter>;
+  using Conversion = raft_network_internal::Conversion<Message, Fields>;
+  using Snapshots = raft_network_internal::Snapshots<Message, Fields>;
   using Arrivals = raft_network_internal::Arrivals<Message>;
   using Cause = raft_network_internal::RemovedIds::Cause;
 
-  // Only a conversion of the application can translate the numbers.
-  void WarnOfTypeNumbers() {
-    if constexpr (std::is_same_v<Converter, raft_network_internal::DefaultFields<Message>>) {
-      const std::string types = raft_network_internal::MisnumberedTypes<Message>();
-      if (types.empty()) return;
-      warnings_.Write(absl::StrCat("messages can be refused or delayed, because their types lack ",
-                                   "etcd's numbers; translate them in your own Fields: ", types));
-    }
-  }
-
   absl::Status SetPeer(NodeId node, const std::string& address) {
     if (node == options_.node_id || address.empty()) return absl::OkStatus();
-    if (removed_.HasCause(node, Cause::kNamed)) removed_.Erase(node);
     if (removed_.Contains(node)) return absl::OkStatus();
     return transport_->SetPeerOnDemand(node, {address});
   }
@@ -282,7 +256,7 @@ class RaftNetwork : private RaftHandler {
   template <typename Reference>
   void Add(Reference&& message) {
     raft_network_internal::ViewStorage* const storage = sender_->NewStorage();
-    MessageView view = Converter::ViewOf(message, &storage->entries);
+    MessageView view = Fields::ViewOf(message, &storage->entries);
     if (view.type == MessageType::kSnap) {
       return snapshots_.Send(transport_.get(), Message(std::forward<Reference>(message)));
     }
@@ -292,15 +266,14 @@ class RaftNetwork : private RaftHandler {
   }
 
   void Step(const MessageView& view) {
-    sender_->gaps().OnReceived(view);
-    Message message = Converter::CopyOf(view);
-    if (raft_network_internal::HasUnknownFields(view) &&
-        !Conversion::SetFurther(raft_network_internal::FurtherFieldsIn(view), &message)) {
+    std::optional<Message> message = Conversion::Read(view);
+    if (!message.has_value()) {
       return warnings_.Repeat("further fields",
                               absl::StrCat("a message of member ", view.from, " is dropped, ",
-                                           "because its further fields cannot be read"));
+                                           "because it has a field that this node cannot read"));
     }
-    raft_.step(std::move(message));
+    sender_->gaps().OnReceived(view);
+    raft_.step(*std::move(message));
   }
 
   void PutUnreachable(NodeId node) {
@@ -311,7 +284,10 @@ class RaftNetwork : private RaftHandler {
     inbox_.Put([](Arrivals& arrivals) { arrivals.removed = true; });
   }
 
-  void OnMessage(NodeId, GroupId, const MessageView& view, Lease lease) override {
+  void OnMessage(NodeId from, GroupId group, const MessageView& view, Lease lease) override {
+    if (group != raft_network_internal::kGroup) {
+      return inbox_.Put([from](Arrivals& arrivals) { arrivals.with_other_group = from; });
+    }
     OwnedMessage message(view, std::move(lease));
     inbox_.Put([&](Arrivals& arrivals) {
       if (arrivals.messages.size() < kWaitingMessagesMax) {
@@ -322,10 +298,17 @@ class RaftNetwork : private RaftHandler {
     });
   }
 
-  void OnUnreachable(NodeId node, const LossReport&) override { PutUnreachable(node); }
+  void OnUnreachable(NodeId node, const LossReport& report) override {
+    bool concerns_raft = report.groups.empty();
+    for (const GroupLoss& loss : report.groups) {
+      concerns_raft |= loss.group == raft_network_internal::kGroup;
+    }
+    if (concerns_raft) PutUnreachable(node);
+  }
 
-  std::unique_ptr<ContentWriter> OnSnapshot(NodeId, GroupId, const MessageView& view) override {
-    return snapshots_.Receive(view);
+  std::unique_ptr<ContentWriter> OnSnapshot(NodeId, GroupId group,
+                                            const MessageView& view) override {
+    return group == raft_network_internal::kGroup ? snapshots_.Receive(view) : nullptr;
   }
 
   void OnSnapshotResumed(NodeId, GroupId, const MessageView& view) override {

@@ -23,6 +23,7 @@
 #include "tests/integration/raft_recorder.h"
 #include "tests/integration/tested_link.h"
 #include "tests/support/wait_until.h"
+#include "transport/content_io.h"
 
 namespace hawser::raft_recorder {
 namespace {
@@ -518,7 +519,7 @@ TEST(RaftNetworkTest, MessagesThatCanNeverBeSentAreLoggedWithTheirReason) {
   Connect(&a.network, 1, &b.network, 2);
   std::vector<PlainMessage> messages(5, {3, 2, 1, 3, 0, 0, 0, false, 0, {}, {{0, 3, 1, {}}}, {}});
   messages[0].type = 30;
-  messages[1].entries[0].type = 3;
+  messages[1].entries[0].type = 255;
   messages[2].entries[0].data.resize(kMessageBytesMax);
   messages[2].entries.push_back({0, 3, 2, {}});  // Would only be rejected.
   messages[3].to = 9;
@@ -526,7 +527,7 @@ TEST(RaftNetworkTest, MessagesThatCanNeverBeSentAreLoggedWithTheirReason) {
   for (int i = 0; i < 101; ++i) a.network.Send(messages);
   for (const char* text :
        {"type 30 (unknown) for member 2 cannot be sent: etcd-raft has no such",
-        "the type of an entry is above 2", "it exceeds message_bytes_max",
+        "the type of an entry is above 254", "it exceeds message_bytes_max",
         "member 9 cannot be sent: that member has no address", "it has a snapshot"}) {
     EXPECT_EQ(a.LinesWith(text), 2) << text;
   }
@@ -581,6 +582,101 @@ TEST(RaftNetworkTest, FurtherFieldsFollowTheirEntriesAndSnapshots) {
   a.network.Send(snapshot);
   ASSERT_TRUE(b.AwaitMessages(3));
   EXPECT_TRUE(b.messages[2].SerializeAsString() == snapshot.SerializeAsString());
+}
+
+TEST(RaftNetworkTest, EntryTypesAbove2FollowTheirEntriesIntoParts) {
+  Recorder<PlainMessage> a(OptionsOf(1));
+  Recorder<PlainMessage> b(OptionsOf(2));
+  Connect(&a.network, 1, &b.network, 2);
+  // 100 entries are at the limit of entries, and 200 large ones are above both limits.
+  for (const auto& [count, bytes] : {std::pair<size_t, size_t>{100, 1}, {200, 20000}}) {
+    PlainMessage append = {3, 2, 1, 3, 0, 0, 0, false, 0, {}, {}, {}};
+    for (size_t i = 1; i <= count; ++i) {
+      append.entries.push_back({static_cast<uint8_t>(i), 3, i, std::vector<uint8_t>(bytes)});
+    }
+    a.network.Send(append);
+    size_t received = 0;
+    EXPECT_TRUE(b.DeliverUntil([&, count = count] {
+      for (const PlainMessage& part : std::exchange(b.messages, {})) {
+        for (const PlainMessage::Entry& entry : part.entries) EXPECT_EQ(entry.type, ++received);
+      }
+      return received == count;
+    }));
+  }
+}
+
+struct TracedMessage {
+  int type = 0;
+  uint64_t to = 2, from = 1, term = 0, log_term = 0, index = 0, commit = 0, reject_hint = 0;
+  bool reject = false;
+  std::string context;
+  std::vector<PlainMessage::Entry> entries;
+  decltype(PlainMessage::snapshot) snapshot = {};
+  uint64_t commit_term = 0;
+  std::string trace;
+};
+
+struct TracedFields : PlainFields<TracedMessage> {
+  static constexpr FurtherFieldCounts kFurtherCounts = {/*of_message=*/1};
+  static absl::Status GetFurther(const TracedMessage& message, MessageType,
+                                 FurtherFields* further) {
+    further->of_message = message.trace;
+    return absl::OkStatus();
+  }
+  static bool SetFurther(const FurtherFields& further, TracedMessage* message) {
+    message->trace = further.of_message;
+    return true;
+  }
+};
+
+TEST(RaftNetworkTest, OptionalAndOwnFieldsOfMessagesAndSnapshotsArrive) {
+  using Traced = RecorderOf<RaftNetwork<TracedMessage, TracedFields>, TracedMessage>;
+  Traced a(OptionsOf(1));
+  Traced b(OptionsOf(2));
+  Connect(&a.network, 1, &b.network, 2);
+  TracedMessage message;
+  message.commit_term = 9;
+  message.trace = "trace";
+  for (const MessageType type : {MessageType::kApp, MessageType::kAppResp, MessageType::kSnap}) {
+    message.type = static_cast<int>(type);
+    a.network.Send(message);
+    b.messages.clear();
+    ASSERT_TRUE(b.AwaitMessages(1));
+    EXPECT_EQ(std::tie(b.messages[0].commit_term, b.messages[0].trace), std::tuple(9, "trace"));
+  }
+}
+
+TEST(RaftNetworkTest, RaftGetsNoMessageOrSnapshotOfAnotherGroup) {
+  Recorder<Message> a(OptionsOf(1));
+  Recorder<Message> b(OptionsOf(2));
+  Connect(&a.network, 1, &b.network, 2);
+  MessageView view;
+  view.type = MessageType::kProp;
+  ASSERT_EQ(a.network.transport()->Send(2, /*group=*/7, view), SendResult::kAccepted);
+  EXPECT_TRUE(b.DeliverUntil([&] { return b.LinesWith("their group is not 0") == 1; }));
+  const SnapshotView snapshot = {{}, "", {}};
+  view.type = MessageType::kSnap;
+  view.snapshot = &snapshot;
+  const auto status = std::make_shared<std::atomic<CallStatus>>(CallStatus::kOk);
+  a.network.transport()->SendSnapshot(
+      2, /*group=*/7, view, ReadMemory("state", {}), absl::InfiniteFuture(),
+      [status](const CallResult& result) { *status = result.status; });
+  EXPECT_TRUE(b.DeliverUntil([&] { return *status == CallStatus::kServerError; }));
+  EXPECT_TRUE(b.messages.empty());
+}
+
+TEST(RaftNetworkTest, RaftGetsNoReportOfTheLossesOfAnotherGroup) {
+  Recorder<Message> a(OptionsOf(1));
+  ASSERT_TRUE(a.network.transport()->AddPeer(2, {}).ok());
+  MessageView view;
+  view.type = MessageType::kApp;
+  ASSERT_EQ(a.network.transport()->Send(2, /*group=*/7, view), SendResult::kAccepted);
+  ASSERT_TRUE(a.network.transport()->AddPeer(3, {}).ok());
+  a.network.Send(MessageFor(3, Message::APPEND));
+  ASSERT_TRUE(a.DeliverUntil([&] { return a.reports > 0; }));
+  a.network.transport()->Stop(absl::ZeroDuration());
+  a.network.Deliver();
+  EXPECT_EQ(a.reports, 1);
 }
 
 TEST(RaftNetworkTest, WakeEndsTheCurrentOrTheNextDeliver) {
@@ -648,7 +744,8 @@ TEST(RaftNetworkTest, DeliverWaitsAlsoAfterTheRemoval) {
   const auto start = std::chrono::steady_clock::now();
   a.network.Deliver(std::chrono::milliseconds(20));
   EXPECT_GE(std::chrono::steady_clock::now() - start, std::chrono::milliseconds(20));
-  a.network.RemoveMember(1);
+  a.network.SetMembers(StateOf({1, 2}));
+  a.network.SetMembers(StateOf({2}));
   a.network.Deliver();
   EXPECT_EQ(a.removals, 1);
 }

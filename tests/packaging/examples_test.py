@@ -315,6 +315,24 @@ class ExamplesTest(unittest.TestCase):
             self.assertRegex(result.stderr,
                              rf"(?s)StructHasAFieldThatWouldNotArrive[^\n]*{struct}.*error")
 
+    def test_conversion_that_would_change_messages_fails_the_build(self) -> None:
+        with open(os.path.join(EXAMPLES, "toy_raft.h"), encoding="utf-8") as file:
+            structs = file.read().replace("MsgAppResp = 4", "MsgAppResp = 5")
+        structs = structs.replace("struct Entry {", "struct Entry { bool declared, added;")
+        source = structs.split("struct Ready")[0] + """}
+            #endif
+            #include "hawser/adapters/raft_network/raft_network.h"
+            struct Fields : hawser::PlainFields<toy::Message> {
+              static constexpr hawser::FurtherFieldCounts kFurtherCounts = {0, 1};
+            };
+            hawser::RaftNetwork<toy::Message, Fields> network({});"""
+        flags = self.flags_of("--cflags", "hawser-raft-network")
+        result = subprocess.run([*CXX, "-fsyntax-only", "-xc++", "-", *flags], input=source,
+                                capture_output=True, text=True, check=False)
+        self.assertRegex(result.stderr,
+                         r"(?s)StructHasAFieldThatWouldNotArrive[^\n]*toy::Entry.*error")
+        self.assertRegex(result.stderr, "error.*MsgAppResp lacks etcd's number")
+
     def test_certificates_are_added_for_further_nodes(self) -> None:
         directory = os.path.join(self.scratch, "certificates")
         os.mkdir(directory)
@@ -337,7 +355,7 @@ class ExamplesTest(unittest.TestCase):
     def test_documentation_is_installed(self):
         files = installed.files_below(os.path.join(self.prefix, "share/doc/hawser"))
         for path in ("LICENSE", "operating/alerts.yml", "stream.svg", "examples/hello.cc",
-                     "examples/member.c", "examples/raft_network.h", "examples/struct_fields.h"):
+                     "examples/member.c", "examples/ready_loop.cc"):
             self.assertIn(path, files)
 
     def test_admin_proto_compiles(self):

@@ -15,6 +15,7 @@
 #include <map>
 #include <set>
 
+#include "adapters/raft_network/internal/further_wire.h"
 #include "codec/message_view.h"
 #include "transport/send_result.h"
 #include "transport/types.h"
@@ -28,6 +29,7 @@ constexpr bool IsQueueFull(SendResult result) {
 // Removes the entries of `append` after the first `count`.
 inline void KeepEntries(size_t count, MessageView* append) {
   append->entries = append->entries.first(count);
+  if (HasCompanions(*append)) append->responses = append->responses.subspan(0, 1 + count);
   // etcd-raft commits only up to the end of an append, but a port might trust the commit index.
   const uint64_t last = count == 0 ? append->index : append->entries.back().index;
   append->commit = std::min(append->commit, last);

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <utility>
 #include <vector>
 
 #include "adapters/raft_network/internal/field_names.h"
@@ -28,11 +29,18 @@ void CopyEntry(const EntryView& view, Entry* entry) {
   SetBytes<field::data>(entry, view.data);
 }
 
+// Only the ViewOf below accepts this argument, which shows whether a derived struct inherits it.
+struct IsCommon {};
+
+template <typename Fields, typename Message>
+using CommonViewOf = decltype(Fields::ViewOf(std::declval<const Message&>(), nullptr, IsCommon()));
+
 // Converts the fields that each port of etcd-raft has.
 template <typename Message>
 struct CommonFields {
   // Returns a view of `message` without its snapshot. The view refers to `entries`.
-  static MessageView ViewOf(const Message& message, std::vector<EntryView>* entries) {
+  static MessageView ViewOf(const Message& message, std::vector<EntryView>* entries,
+                            IsCommon = {}) {
     MessageView view;
     view.type = TypeOf<MessageType>(message);
     view.to = field::to::Get(message);

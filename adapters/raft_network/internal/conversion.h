@@ -2,23 +2,18 @@
 #define HAWSER_ADAPTERS_RAFT_NETWORK_INTERNAL_CONVERSION_H_
 
 // Converts between a port's messages and views, including their further fields.
-//
-// The further fields of a message or an entry travel in its `unknown_fields`, as one protobuf field
-// with the number 2047. A node that does not know this field ignores it.
 
-#include <cstddef>
+#include <algorithm>
 #include <cstdint>
-#include <string>
+#include <optional>
 #include <type_traits>
 #include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
-#include "absl/strings/string_view.h"
-#include "absl/strings/strip.h"
 #include "adapters/raft_network/further_fields.h"
-#include "adapters/raft_network/internal/common_fields.h"
 #include "adapters/raft_network/internal/field_names.h"
+#include "adapters/raft_network/internal/further_wire.h"
 #include "adapters/raft_network/plain_fields.h"
 #include "adapters/raft_network/protobuf_fields.h"
 #include "codec/message_view.h"
@@ -29,54 +24,6 @@ template <typename Message>
 using DefaultFields =
     std::conditional_t<kIsProtobuf<Message>, ProtobufFields<Message>, PlainFields<Message>>;
 
-// Names the struct that converts in place of Fields. examples/struct_fields.h specializes it.
-template <typename Fields>
-struct Successor {
-  using Type = Fields;
-};
-
-inline constexpr absl::string_view kFurtherTag = "\xfa\x7f";
-
-// Makes `bytes` the value of the protobuf field, and returns a view of that field.
-inline absl::string_view Wrap(std::string* bytes) {
-  if (bytes->empty()) return {};
-  std::string head(kFurtherTag);
-  size_t size = bytes->size();
-  for (; size > 0x7f; size >>= 7) head.push_back(static_cast<char>(size | 0x80));
-  head.push_back(static_cast<char>(size));
-  return bytes->insert(0, head);
-}
-
-// Returns the value in a result of Wrap, or nothing for other bytes.
-inline absl::string_view Unwrap(absl::string_view fields) {
-  if (!absl::ConsumePrefix(&fields, kFurtherTag)) return {};
-  size_t end = 0;
-  while (end < fields.size() && static_cast<uint8_t>(fields[end]) > 0x7f) ++end;
-  return end < fields.size() ? fields.substr(end + 1) : absl::string_view();
-}
-
-inline bool HasUnknownFields(const MessageView& view) {
-  size_t bytes = view.unknown_fields.size();
-  for (const EntryView& entry : view.entries) bytes |= entry.unknown_fields.size();
-  return bytes != 0;
-}
-
-// Returns the further fields that have arrived in `view`.
-inline FurtherFields FurtherFieldsIn(const MessageView& view) {
-  FurtherFields further;
-  further.of_message = std::string(Unwrap(view.unknown_fields));
-  for (const EntryView& entry : view.entries) {
-    further.of_entries.emplace_back(Unwrap(entry.unknown_fields));
-  }
-  return further;
-}
-
-// The memory to which the view of one message refers, besides the message.
-struct ViewStorage {
-  std::vector<EntryView> entries;
-  FurtherFields further;
-};
-
 template <typename Fields, typename Message>
 using GetFurtherResult = decltype(Fields::GetFurther(std::declval<const Message&>(), MessageType(),
                                                      std::declval<FurtherFields*>()));
@@ -84,52 +31,160 @@ using GetFurtherResult = decltype(Fields::GetFurther(std::declval<const Message&
 template <typename Fields, typename Message>
 using SetFurtherResult = decltype(Fields::SetFurther(FurtherFields(), std::declval<Message*>()));
 
+// Names the two functions for further fields, so that those of two structs can be compared.
+template <typename Fields, typename Message>
+using FurtherFunctions = std::pair<
+    std::integral_constant<absl::Status (*)(const Message&, MessageType, FurtherFields*),
+                           &Fields::GetFurther>,
+    std::integral_constant<bool (*)(const FurtherFields&, Message*), &Fields::SetFurther>>;
+
+// True if the default conversion can find further fields in a Message that Fields converts.
+template <typename Fields, typename Message>
+inline constexpr bool kDefaultApplies =
+    kIsProtobuf<Message> ? kHasKnownNames<Message>
+                         : std::is_base_of_v<PlainFields<Message>, Fields>;
+
+// True if GetFurther and SetFurther of Fields are those of the default conversion.
+template <typename Fields, typename Message>
+constexpr bool InheritsFurther() {
+  if constexpr (kDefaultApplies<Fields, Message>) {
+    if constexpr (kDetected<FurtherFunctions, Fields, Message>) {
+      return std::is_same_v<FurtherFunctions<Fields, Message>,
+                            FurtherFunctions<DefaultFields<Message>, Message>>;
+    }
+  }
+  return false;
+}
+
+// True if `view` has a field that the default CopyOf does not read.
+inline bool HasRareFields(const MessageView& view) {
+  return view.vote != 0 || !view.responses.empty() || HasUnknownFields(view);
+}
+
+// Runs the functions of Fields. If those for further fields are the application's, also runs those
+// of the default conversion, whose bytes then travel in companions.
 template <typename Message, typename Fields>
-struct Conversion {
+class Conversion {
+ public:
+  // Adds the further fields of `message` to `view`, which ViewOf has made with `storage->entries`.
+  static absl::Status AddFurther(const Message& message, ViewStorage* storage, MessageView* view) {
+    if (absl::Status status = Find(message, *view, storage); !status.ok()) return status;
+    const bool own_types = HasEntryTypeFrom(kFirstOwnType, *view);
+    if (!own_types && !HasBytes(storage->further) && !HasBytes(storage->beside)) {
+      return absl::OkStatus();
+    }
+    if (kInherits && !own_types && !HasUnknownFields(*view)) {
+      std::swap(storage->further, storage->beside);
+    }
+    if (absl::Status status = CheckRoom(*storage, *view); !status.ok()) return status;
+    if (HasBytes(storage->further)) PutFurther(storage, view);
+    if (own_types || HasBytes(storage->beside)) PutCompanions(storage, view);
+    return absl::OkStatus();
+  }
+
+  // Returns the message of `view`, which is no snapshot, or nothing if it would lack a field.
+  static std::optional<Message> Read(const MessageView& view) {
+    const bool has_data = view.snapshot != nullptr && !view.snapshot->data.empty();
+    if (view.type == MessageType::kSnap || has_data) return std::nullopt;
+    ArrivedFields arrived;
+    std::optional<Message> message = Begin(view, &arrived);
+    if (message.has_value() && !Complete(arrived, &*message)) message.reset();
+    return message;
+  }
+
+  // Returns the message of `view` without its snapshot and its further fields, which go to the
+  // empty `arrived`. Returns nothing if CopyOf has dropped another field.
+  static std::optional<Message> Begin(MessageView view, ArrivedFields* arrived) {
+    if (!HasRareFields(view)) return Fields::CopyOf(view);
+    std::vector<EntryView> entries;
+    OwnEntries(&entries, &view);
+    if (!TakeCompanions(&view, &entries, &arrived->beside)) return std::nullopt;
+    TakeFurther(&view, &entries, &arrived->further);
+    std::optional<Message> message = Fields::CopyOf(view);
+    const bool is_usual = !HasRareFields(view) && !HasEntryTypeFrom(kFirstOwnType, view);
+    if (!is_usual && !KeepsRareFields(view, *message)) message.reset();
+    return message;
+  }
+
+  // Adds the further fields to a result of Begin. Returns false if `message` cannot take them.
+  static bool Complete(const ArrivedFields& arrived, Message* message) {
+    if (HasBytes(arrived.further)) {
+      if constexpr (kHasFurther) {
+        if (!Fields::SetFurther(arrived.further, message)) return false;
+      } else {
+        return false;
+      }
+    }
+    if (!HasBytes(arrived.beside)) return true;
+    if constexpr (kHasDefault) {
+      return DefaultFields<Message>::SetFurther(arrived.beside, message);
+    } else {
+      return false;
+    }
+  }
+
+ private:
+  static constexpr bool kHasDefault = kDefaultApplies<Fields, Message>;
+  static constexpr bool kInherits = InheritsFurther<Fields, Message>();
   static constexpr bool kHasFurther = kDetected<GetFurtherResult, Fields, Message>;
   static_assert(kHasFurther == kDetected<SetFurtherResult, Fields, Message>,
                 "Fields needs both GetFurther and SetFurther, as protobuf_fields.h declares them");
+  static_assert(kHasFurther || kHasDefault || !kIsProtobuf<Message>,
+                "Hawser cannot find the further fields of a class with other names, so Fields "
+                "needs GetFurther and SetFurther, as protobuf_fields.h declares them");
 
-  // True if nobody looks for further fields, because Message is a class with other names, or
-  // because Fields hides the functions of its base or derives from the deprecated StructFields.
-  static constexpr bool kMissesFurther =
-      !kHasFurther && ((kIsProtobuf<Message> && !kHasKnownNames<Message>) ||
-                       std::is_base_of_v<CommonFields<Message>, Fields>);
+  // Stores the application's bytes in `storage->further`, and those of the default conversion in
+  // `storage->beside`.
+  static absl::Status Find(const Message& message, const MessageView& view, ViewStorage* storage) {
+    for (FurtherFields* const each : {&storage->further, &storage->beside}) {
+      each->of_message.clear();
+      each->of_entries.clear();
+    }
+    absl::Status status;
+    if constexpr (kHasDefault) {
+      status = DefaultFields<Message>::GetFurther(message, view.type, &storage->beside);
+    }
+    if constexpr (kHasFurther && !kInherits) {
+      status.Update(Fields::GetFurther(message, view.type, &storage->further));
+    }
+    return status;
+  }
 
-  // Adds the further fields of `message` to `view`, which ViewOf has made with `storage->entries`.
-  static absl::Status AddFurther(const Message& message, ViewStorage* storage, MessageView* view) {
-    if constexpr (kHasFurther) {
-      FurtherFields& further = storage->further;
-      further.of_message.clear();
-      further.of_entries.clear();
-      absl::Status status = Fields::GetFurther(message, view->type, &further);
-      if (!status.ok() || (further.of_message.empty() && further.of_entries.empty())) return status;
-      // A ViewOf that sets unknown fields carries the further fields in its own way.
-      if (HasUnknownFields(*view)) return status;
-      view->unknown_fields = Wrap(&further.of_message);
-      if (further.of_entries.empty()) return status;
-      if (further.of_entries.size() != view->entries.size()) {
+  // Returns an error if `view` has no place for the bytes in `storage`, or for its entries' types.
+  static absl::Status CheckRoom(const ViewStorage& storage, const MessageView& view) {
+    for (const FurtherFields* const each : {&storage.further, &storage.beside}) {
+      if (HasBytes(*each) && !each->of_entries.empty() &&
+          each->of_entries.size() != view.entries.size()) {
         return absl::InvalidArgumentError("of_entries must have one element for each entry");
       }
-      if (view->entries.data() != storage->entries.data()) {
-        storage->entries = std::vector<EntryView>(view->entries.begin(), view->entries.end());
-        view->entries = storage->entries;
-      }
-      for (size_t i = 0; i < further.of_entries.size(); ++i) {
-        storage->entries[i].unknown_fields = Wrap(&further.of_entries[i]);
-      }
+    }
+    if (HasEntryTypeFrom(UINT8_MAX, view)) {
+      return absl::InvalidArgumentError("the type of an entry is above 254");
+    }
+    // With other functions, a member of 0.3.5 would not notice kOwnTypesMark.
+    const bool own_types = HasEntryTypeFrom(kFirstOwnType, view);
+    if (own_types && !kInherits) {
+      return absl::InvalidArgumentError(
+          "the type of an entry is above 2; let your ViewOf give it the type 0, and your "
+          "GetFurther carry the real one");
+    }
+    if (((own_types || HasBytes(storage.further)) && HasUnknownFields(view)) ||
+        ((own_types || HasBytes(storage.beside)) && !view.responses.empty())) {
+      return absl::InvalidArgumentError(
+          "its further fields need the unknown_fields or responses that your ViewOf has set");
     }
     return absl::OkStatus();
   }
 
-  // Adds the further fields that have arrived to `message`. Returns false if they are malformed.
-  static bool SetFurther(const FurtherFields& further, Message* message) {
-    if constexpr (kHasFurther) {
-      size_t bytes = further.of_message.size();
-      for (const std::string& each : further.of_entries) bytes |= each.size();
-      if (bytes != 0) return Fields::SetFurther(further, message);
-    }
-    return true;
+  // True if `message`, the copy of `view`, has the rare fields and the entry types of `view`.
+  static bool KeepsRareFields(const MessageView& view, const Message& message) {
+    std::vector<EntryView> entries;
+    const MessageView kept = Fields::ViewOf(message, &entries);
+    return kept.vote == view.vote && kept.responses.size() == view.responses.size() &&
+           HasUnknownFields(kept) == HasUnknownFields(view) &&
+           std::equal(kept.entries.begin(), kept.entries.end(), view.entries.begin(),
+                      view.entries.end(),
+                      [](const EntryView& a, const EntryView& b) { return a.type == b.type; });
   }
 };
 

@@ -12,6 +12,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -43,6 +44,7 @@ struct Arrivals {
   std::set<NodeId> unreachable;
   std::vector<OwnedMessage> messages;
   size_t dropped = 0;
+  std::optional<NodeId> with_other_group;  // Has sent a message of a group other than the Raft's.
   std::shared_ptr<ReceivedSnapshot<Message>> snapshot;  // Only the latest one waits.
   bool removed = false;
 };

@@ -68,17 +68,11 @@ class RemovedIds {
   enum class Cause {
     kRestored,  // The application has passed the id to Start.
     kDeparted,  // The id has left the ConfState.
-    kNamed,     // The application has called RemoveMember.
   };
 
   void Add(NodeId node, Cause cause) {
     const std::lock_guard<std::mutex> lock(mutex_);
     causes_.emplace(node, cause);
-  }
-
-  void Erase(NodeId node) {
-    const std::lock_guard<std::mutex> lock(mutex_);
-    causes_.erase(node);
   }
 
   bool Contains(NodeId node) const {

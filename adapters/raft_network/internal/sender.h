@@ -3,6 +3,7 @@
 
 // Passes messages other than snapshots to the transport, and handles its refusals.
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -13,7 +14,7 @@
 #include "absl/strings/string_view.h"
 #include "absl/types/span.h"
 #include "adapters/raft_network/internal/append_gaps.h"
-#include "adapters/raft_network/internal/conversion.h"
+#include "adapters/raft_network/internal/further_wire.h"
 #include "adapters/raft_network/internal/members.h"
 #include "adapters/raft_network/internal/warnings.h"
 #include "codec/message_view.h"
@@ -71,12 +72,15 @@ class Sender {
  private:
   // A larger batch would save no time, and the appends after a refusal must lose their entries.
   static constexpr int64_t kBatchBytes = 256 << 10;
+  // The transport's limits count this much for the length of a companion.
+  static constexpr size_t kLengthBytesMax = 10;
 
   static int64_t PayloadBytes(const MessageView& view) {
     size_t bytes = view.context.size() + view.unknown_fields.size();
     for (const EntryView& entry : view.entries) {
       bytes += entry.data.size() + entry.unknown_fields.size();
     }
+    for (const absl::string_view each : view.responses) bytes += kLengthBytesMax + each.size();
     return static_cast<int64_t>(bytes);
   }
 
@@ -85,8 +89,9 @@ class Sender {
   bool AddInParts(MessageView view) {
     const size_t count = view.entries.size();
     const int64_t bytes = PayloadBytes(view);
+    const size_t elements = std::max(count, view.responses.size());
     const bool fits = view.type != MessageType::kApp || count == 0 ||
-                      bytes <= transport_->PayloadBytesMax(view.to, count);
+                      bytes <= transport_->PayloadBytesMax(view.to, elements);
     if (fits || count == 1) {
       batch_.push_back({view.to, kGroup, view, {}});
       batch_bytes_ += bytes;
@@ -98,6 +103,7 @@ class Sender {
     // The response to the first part of a probe makes the Raft send all the rest again.
     if (gaps_.IsProbe(view)) return AddInParts(view);
     rest.entries.remove_prefix(count / 2);
+    if (HasCompanions(rest)) DropFirstCompanions(count / 2, &NewStorage()->companions, &rest);
     rest.index = view.entries.back().index;
     rest.log_term = view.entries.back().term;
     return AddInParts(view) && Add(rest);
@@ -129,7 +135,7 @@ class Sender {
       case SendResult::kTooLarge:
         return Refuse(view, "it exceeds message_bytes_max or message_entries_max");
       case SendResult::kMalformed:
-        return Refuse(view, "the type of an entry is above 2, or unknown_fields is malformed");
+        return Refuse(view, "your ViewOf has set malformed fields");
       default:
         return unreachable_.push_back(view.to);
     }

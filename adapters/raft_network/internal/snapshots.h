@@ -9,14 +9,15 @@
 #include <limits>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
-#include "adapters/raft_network/further_fields.h"
 #include "adapters/raft_network/internal/conversion.h"
+#include "adapters/raft_network/internal/further_wire.h"
 #include "adapters/raft_network/internal/inbox.h"
 #include "adapters/raft_network/internal/members.h"
 #include "adapters/raft_network/internal/warnings.h"
@@ -29,7 +30,7 @@ namespace hawser::raft_network_internal {
 template <typename Message>
 struct ReceivedSnapshot {
   Message message;
-  FurtherFields further;
+  ArrivedFields further;
   std::string metadata;
   std::string data;
   ContentWriter::Done done;  // Reports a failure if it is destroyed without a call.
@@ -79,12 +80,14 @@ class Snapshots {
     return result.number == sent_[result.node];
   }
 
-  // Returns a writer that puts the complete snapshot into the inbox.
+  // Returns a writer that puts the complete snapshot into the inbox, or null if the snapshot would
+  // lack a field.
   std::unique_ptr<ContentWriter> Receive(const MessageView& view) {
-    if (view.snapshot == nullptr) return nullptr;
+    if (view.snapshot == nullptr || !view.snapshot->unknown_fields.empty()) return nullptr;
     auto snapshot = std::make_shared<ReceivedSnapshot<Message>>();
-    snapshot->message = Fields::CopyOf(view);
-    snapshot->further = FurtherFieldsIn(view);
+    std::optional<Message> message = Conversion<Message, Fields>::Begin(view, &snapshot->further);
+    if (!message.has_value()) return nullptr;
+    snapshot->message = *std::move(message);
     snapshot->metadata = std::string(view.snapshot->metadata);
     incoming_ = snapshot;
     auto finished = [this, snapshot](std::string&& data, ContentWriter::Done done) mutable {
@@ -98,13 +101,16 @@ class Snapshots {
 
   // Takes the term of the new leader, because the Raft would ignore a snapshot of the former one.
   void Resume(const MessageView& view) {
-    if (const auto snapshot = incoming_.lock()) snapshot->message = Fields::CopyOf(view);
+    const auto snapshot = incoming_.lock();
+    ArrivedFields same;
+    std::optional<Message> message = Conversion<Message, Fields>::Begin(view, &same);
+    if (snapshot != nullptr && message.has_value()) snapshot->message = *std::move(message);
   }
 
   // Confirms the snapshot only after the step. An earlier probe would cause another snapshot.
   static void Step(ReceivedSnapshot<Message> snapshot, const std::function<void(Message)>& step) {
     if (!Fields::SetSnapshot(snapshot.metadata, std::move(snapshot.data), &snapshot.message) ||
-        !Conversion<Message, Fields>::SetFurther(snapshot.further, &snapshot.message)) {
+        !Conversion<Message, Fields>::Complete(snapshot.further, &snapshot.message)) {
       return std::move(snapshot.done)(absl::InvalidArgumentError(
           "the metadata is malformed, or has fields that the receiver lacks"));
     }

@@ -3,12 +3,13 @@
 #include <gtest/gtest.h>
 
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "adapters/raft_network/internal/conf_state.h"
-#include "adapters/raft_network/internal/type_numbers.h"
 #include "codec/raftpb_wire.h"
 #include "raftpb/hawser_raftpb.pb.h"
 #include "tests/adapters/raft_network/ports.pb.h"
@@ -24,13 +25,22 @@ Message Carried(const Message& message, bool* further = nullptr) {
   EXPECT_TRUE((Conversion<Message, Fields>::AddFurther(message, &storage, &view).ok()));
   EXPECT_TRUE(IsEncodable(view));
   if (further != nullptr) *further = HasUnknownFields(view);
-  Message copy = Fields::CopyOf(view);
+  ArrivedFields arrived;
+  Message copy = Conversion<Message, Fields>::Begin(view, &arrived).value_or(Message());
   if (view.type == MessageType::kSnap) {
     EXPECT_TRUE(Fields::SetSnapshot(Fields::SnapshotMetadata(message),
                                     std::string(Fields::SnapshotData(message)), &copy));
   }
-  EXPECT_TRUE((Conversion<Message, Fields>::SetFurther(FurtherFieldsIn(view), &copy)));
+  EXPECT_TRUE((Conversion<Message, Fields>::Complete(arrived, &copy)));
   return copy;
+}
+
+template <typename Fields, typename Message>
+MessageView SentView(const Message& message, ViewStorage* storage) {
+  MessageView view = Fields::ViewOf(message, &storage->entries);
+  EXPECT_TRUE((Conversion<Message, Fields>::AddFurther(message, storage, &view).ok()));
+  EXPECT_TRUE(IsEncodable(view));
+  return view;
 }
 
 ports::Message Append(uint64_t number) {
@@ -184,14 +194,16 @@ struct OtherNamesFields : ProtobufFields<ports::OtherNames> {
     message.set_previous_term(view.log_term);
     return message;
   }
+  static absl::Status GetFurther(const ports::OtherNames&, MessageType, FurtherFields*) {
+    return absl::OkStatus();
+  }
+  static bool SetFurther(const FurtherFields&, ports::OtherNames*) { return false; }
 };
 
 TEST(ProtobufFieldsTest, StructForOtherNamesCanDerive) {
   ports::OtherNames message;
   message.set_previous_term(4);
   EXPECT_EQ((Carried<ports::OtherNames, OtherNamesFields>(message).previous_term()), 4);
-  EXPECT_TRUE((Conversion<ports::OtherNames, OtherNamesFields>::kMissesFurther));
-  EXPECT_FALSE((Conversion<ports::Message, RouteFields>::kMissesFurther));
 }
 
 struct HidingFields : private ProtobufFields<ports::Message> {
@@ -199,8 +211,43 @@ struct HidingFields : private ProtobufFields<ports::Message> {
   using ProtobufFields::ViewOf;
 };
 
-TEST(ProtobufFieldsTest, StructThatHidesItsBaseMissesFurtherFields) {
-  EXPECT_TRUE((Conversion<ports::Message, HidingFields>::kMissesFurther));
+TEST(ProtobufFieldsTest, FurtherFieldsArriveWithAStructThatHidesItsBase) {
+  ports::Message message = Append(1);
+  message.set_request_snapshot(2);
+  message.mutable_entries(1)->set_context("context");
+  ViewStorage storage;
+  const MessageView view = SentView<HidingFields>(message, &storage);
+  const auto copy = Conversion<ports::Message, HidingFields>::Read(view);
+  EXPECT_TRUE(copy.value_or(ports::Message()).SerializeAsString() == message.SerializeAsString());
+}
+
+TEST(ProtobufFieldsTest, EntryTypesAbove2ArriveWithFurtherFields) {
+  ports::Message message = Append(1);
+  message.set_request_snapshot(2);
+  message.mutable_entries(0)->set_entry_type(2);
+  message.mutable_entries(1)->set_entry_type(3);
+  message.mutable_entries(4)->set_entry_type(254);
+  message.mutable_entries(4)->set_context("context");
+  ExpectToArrive(message, /*expected_further=*/true);
+}
+
+TEST(ProtobufFieldsTest, MessageWithAFieldThatTheReceiverWouldDropIsNotRead) {
+  using Default = Conversion<ports::Message, ProtobufFields<ports::Message>>;
+  const absl::string_view response = "\x08\x01";
+  const SnapshotView snapshot = {"state", {}, {}};
+  EntryView entry;
+  entry.unknown_fields = "\x30\x01";
+  std::vector<MessageView> views(6);
+  EXPECT_TRUE(Default::Read(views[0]).has_value());
+  views[0].vote = 1;
+  views[1].unknown_fields = "\xa0\x01\x01";
+  views[2].entries = {&entry, 1};
+  views[3].responses = {&response, 1};
+  views[4].snapshot = &snapshot;
+  views[5].type = MessageType::kSnap;
+  for (const MessageView& view : views) {
+    EXPECT_FALSE(Default::Read(view).has_value()) << &view - views.data();
+  }
 }
 
 TEST(FieldNamesTest, BitFieldsAreReadAndWritten) {
@@ -224,8 +271,7 @@ TEST(ConfStateTest, ListWithAnotherNameIsNoticedIfItHasIds) {
   EXPECT_TRUE(HasOtherFields(state));
 }
 
-TEST(ProtobufFieldsTest, TypesWithOtherNumbersAreNamedAndLargeOnesAreInvalid) {
-  EXPECT_EQ(MisnumberedTypes<ports::Message>(), "MsgTransferLeader is 11 instead of 13");
+TEST(ProtobufFieldsTest, MessageTypeThatExceedsAByteIsInvalid) {
   ports::Message message;
   message.set_msg_type(ports::MsgLarge);
   std::vector<EntryView> entries;
@@ -267,7 +313,7 @@ struct Plain {
 
 TEST(PlainFieldsTest, OptionalFieldsArrive) {
   Plain<SimpleState> message;
-  RequireKnownFields(message);
+  RequireKnownFields<Plain<SimpleState>, PlainFields<Plain<SimpleState>>>(message);
   message.type = 3;
   message.entries.resize(2);
   bool further = true;
@@ -281,6 +327,77 @@ TEST(PlainFieldsTest, OptionalFieldsArrive) {
   EXPECT_EQ(copy.priority, -5);
   EXPECT_TRUE(copy.entries[0].context.empty());
   EXPECT_EQ(copy.entries[1].context, message.entries[1].context);
+}
+
+using Simple = Plain<SimpleState>;
+
+// Sends bytes of its own with the message and with each entry, and records those that arrive.
+struct TracingFields : PlainFields<Simple> {
+  static absl::Status GetFurther(const Simple& message, MessageType, FurtherFields* further) {
+    *further = {"trace", std::vector<std::string>(message.entries.size(), "span")};
+    return absl::OkStatus();
+  }
+  static bool SetFurther(const FurtherFields& further, Simple* message) {
+    message->context = further.of_message + " " + further.of_entries.at(1);
+    return true;
+  }
+};
+
+Simple AppendWithOptionalFields() {
+  Simple message;
+  message.type = 3;
+  message.priority = 5;
+  message.entries.resize(2);
+  message.entries[1].context = {'c'};
+  return message;
+}
+
+// Returns the bytes that a member of 0.3.5 passes to SetFurther, if they are below 128.
+std::string BytesOfLastRelease(absl::string_view unknown_fields) {
+  EXPECT_EQ(unknown_fields.substr(0, 2), "\xfa\x7f");
+  return std::string(unknown_fields.substr(3));
+}
+
+TEST(PlainFieldsTest, OptionalFieldsArriveBesideTheBytesOfTheApplication) {
+  const Simple message = AppendWithOptionalFields();
+  const Simple copy = Carried<Simple, TracingFields>(message);
+  EXPECT_EQ(copy.context, "trace span");
+  EXPECT_EQ(copy.priority, 5);
+  EXPECT_EQ(copy.entries.at(1).context, message.entries[1].context);
+}
+
+TEST(PlainFieldsTest, LastReleaseGetsTheBytesThatItsFieldsExpect) {
+  const Simple message = AppendWithOptionalFields();
+  ViewStorage storages[2];
+  const MessageView own = SentView<TracingFields>(message, &storages[0]);
+  EXPECT_EQ(BytesOfLastRelease(own.unknown_fields), "trace");
+  EXPECT_EQ(BytesOfLastRelease(own.entries[1].unknown_fields), "span");
+  struct Derived : PlainFields<Simple> {};
+  const MessageView inherited = SentView<Derived>(message, &storages[1]);
+  EXPECT_EQ(BytesOfLastRelease(inherited.unknown_fields), "0;0;0;5");
+  EXPECT_EQ(BytesOfLastRelease(inherited.entries[1].unknown_fields), "c");
+}
+
+TEST(PlainFieldsTest, LastReleaseGetsNoEntryWithAnotherType) {
+  Simple message = AppendWithOptionalFields();
+  message.entries[0].type = 3;
+  EXPECT_EQ(Carried(message).entries.at(0).type, 3);
+  ViewStorage storage;
+  const MessageView view = SentView<PlainFields<Simple>>(message, &storage);
+  const FurtherFields seen = {BytesOfLastRelease(view.unknown_fields), {"", ""}};
+  EXPECT_FALSE(PlainFields<Simple>::SetFurther(seen, &message));
+  ports::Message protobuf;
+  EXPECT_FALSE(ProtobufFields<ports::Message>::SetFurther({seen.of_message, {}}, &protobuf));
+  ViewStorage other;
+  MessageView own = TracingFields::ViewOf(message, &other.entries);
+  EXPECT_FALSE((Conversion<Simple, TracingFields>::AddFurther(message, &other, &own).ok()));
+}
+
+TEST(PlainFieldsTest, FieldsWithoutSetFurtherReadNoMessageWithFurtherFields) {
+  ViewStorage storage;
+  const Simple message = AppendWithOptionalFields();
+  const MessageView view = SentView<PlainFields<Simple>>(message, &storage);
+  EXPECT_FALSE((Conversion<Simple, CommonFields<Simple>>::Read(view).has_value()));
 }
 
 TEST(PlainFieldsTest, SnapshotWithAnotherNumberArrives) {
@@ -304,7 +421,7 @@ TEST(PlainFieldsTest, ResponsesAreRefused) {
 TEST(PlainFieldsTest, OnlyAJointSnapshotHasTheLongerMetadataAndNeedsAllLists) {
   using Fields = PlainFields<Plain<JointState>>;
   Plain<JointState> message;
-  RequireKnownFields(message);
+  RequireKnownFields<Plain<JointState>, Fields>(message);
   message.snapshot.metadata.conf_state = {{1, 2}, {3}, {}, {}, false};
   EXPECT_EQ(Fields::SnapshotMetadata(message), "8;9;1,2;3");
   message.snapshot.metadata.conf_state = {{1, 2}, {3}, {1, 4}, {4}, true};
