@@ -42,6 +42,7 @@ fn invalid_arguments_are_explained() {
         ("tour --groups 0", "--groups must be at least 1"),
         ("tour --network tcp", "the network is hawser or grpc"),
         ("bench --group 5", "unknown argument \"--group\""),
+        ("node --id 1 --nodes 0.0.0.0:0", "pass --allow-any-client"),
         ("dance", "usage:"),
     ] {
         let error = run(arguments).unwrap_err();

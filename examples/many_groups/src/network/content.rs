@@ -1,6 +1,5 @@
 //! Sends and receives an append above `message_bytes_max` as the content of a call.
 
-use super::compat_ask;
 use crate::Result;
 use hawser::{Node, Request};
 use protobuf::Message as _;
@@ -12,6 +11,8 @@ use tokio::task::spawn_blocking;
 
 /// Takes a MsgAppend in protobuf as content. The request is the number of the group.
 pub const ENDPOINT: &str = "raft.large";
+/// A leader of 0.3.5 sends no content without a response to this call.
+pub const ASK_ENDPOINT: &str = "raft.large.ask";
 /// The most transfers to one node. Each needs a copy of its append, descriptors and a thread.
 pub const TRANSFERS_MAX: usize = 4;
 /// The time after which a call fails that makes no progress.
@@ -25,7 +26,6 @@ pub async fn send(node: &Node, turns: &Semaphore, group: u64, append: Message, b
     if bytes > BYTES_MAX {
         return Err("protobuf holds less than 2 GiB".into());
     }
-    compat_ask::ask(node, to, STALL).await?;
     let _turn = turns.acquire().await?;
     let content = spawn_blocking(move || append.write_to_bytes()).await??;
     node.call_with_content(to, ENDPOINT, &group.to_le_bytes(), &mut &content[..], STALL, STALL).await?;

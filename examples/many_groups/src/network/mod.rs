@@ -1,7 +1,6 @@
 //! Connects a node with the other nodes. The id of a replica is the id of its node.
 
 mod append_gaps;
-mod compat_ask;
 mod content;
 mod grpc;
 mod grpc_codec;
