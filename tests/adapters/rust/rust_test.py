@@ -42,9 +42,6 @@ class RustTest(unittest.TestCase):
         self.assertIn("node 2 responds hello\n", self.output_of("echo"))
         self.assertIn("node 2 responds hello\n", self.output_of("shared_port"))
 
-    def test_old_library_is_named(self) -> None:
-        installed.check_old_library_is_named(self, f"{PROGRAMS}/echo", self.scratch)
-
     def test_example_of_openraft(self) -> None:
         self.assertIn("server 3 has applied all entries\n", self.output_of("three_servers"))
 

@@ -15,7 +15,6 @@ pub fn link() -> Result<(), String> {
     if is_found_by_loader(&Path::new(&libdir).join(SHARED_LIBRARY)) {
         println!("cargo:rustc-link-search=native={libdir}");
         println!("cargo:rustc-link-lib=dylib=hawser_c");
-        println!("cargo:rustc-cfg=hawser_shared");
         return Ok(());
     }
     // Cargo does not let a dependency add a directory to the search path of a program.

@@ -31,7 +31,6 @@ fn pkg_config() -> pkg_config::Config {
 }
 
 fn main() -> ExitCode {
-    println!("cargo:rustc-check-cfg=cfg(hawser_shared)");
     // docs.rs links no programs.
     if std::env::var_os("DOCS_RS").is_some() {
         return ExitCode::SUCCESS;

@@ -13,10 +13,6 @@
 //! install them later, run `cargo clean -p hawser-sys`. A program with the static libraries still loads those
 //! of the system, including the admin server's.
 
-mod late;
-
-pub use late::library_has;
-
 use std::ffi::{c_char, c_int, c_void};
 
 #[repr(C)]
@@ -166,10 +162,6 @@ extern "C" {
     pub fn hawser_send(node: *mut HawserNode, records: *mut c_void, bytes: usize) -> i64;
     pub fn hawser_id_of(name: *const c_char) -> u64;
     pub fn hawser_descriptor(node: *mut HawserNode) -> c_int;
-}
-
-// Versions up to 0.3.0 lack some or all of these functions.
-late::functions! {
     pub fn hawser_set_peer_on_demand(
         node: *mut HawserNode,
         peer: u64,

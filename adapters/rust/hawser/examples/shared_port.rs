@@ -34,8 +34,7 @@ async fn handle(node: hawser::Node, mut stream: TcpStream) -> Outcome<()> {
 
 /// Returns a node, and the address of its program.
 async fn start(id: u64) -> Outcome<(hawser::Node, String)> {
-    let options = hawser::Options::new(id, "orders").endpoints(["echo"]);
-    let options = options.listen_address("none").dialer(dial);
+    let options = hawser::Options::new(id, "orders").endpoints(["echo"]).dialer(dial);
     let node = hawser::Node::new(&options, Echo)?;
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let (address, accepting) = (format!("app://{}", listener.local_addr()?), node.clone());

@@ -4,7 +4,7 @@
 //! So a peer that the program has dialed gets a challenge: a call with a random token, which the peer presents on a
 //! connection of its own before it responds. Its calls wait for that response. An admission ends with the link.
 //!
-//! An earlier release knows no challenge, and must dial the link itself.
+//! A peer without a dialer has no endpoint for challenges, and must dial the link itself.
 
 use crate::dialed::Dialed;
 use crate::token::Token;

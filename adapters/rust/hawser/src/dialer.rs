@@ -14,8 +14,8 @@ use std::{io, ptr};
 
 impl Options {
     /// Sets the function that connects to a peer with the address `app://TEXT`. It gets TEXT, which has no comma and
-    /// at most 249 bytes. The program at that address passes the connection to [`crate::Node::accept`]. With the
-    /// `listen_address` `none`, the node opens no port of its own.
+    /// at most 249 bytes. The program at that address passes the connection to [`crate::Node::accept`]. The node
+    /// then opens no port of its own, unless you set `listen_address`.
     ///
     /// Each dial is a task, which needs a runtime with timers. It is dropped at its time limit, or when the node
     /// stops. Several dials to one address can be open, and the first that succeeds is used. `dial` must not own
@@ -25,7 +25,7 @@ impl Options {
     /// is evidence for [`crate::FastElection::Direct`]. Return another kind if a proxy has refused.
     ///
     /// ```
-    /// let options = hawser::Options::new(1, "orders").listen_address("none").dialer(tokio::net::TcpStream::connect);
+    /// let options = hawser::Options::new(1, "orders").dialer(tokio::net::TcpStream::connect);
     /// ```
     #[must_use]
     pub fn dialer<F, S>(mut self, dial: impl Fn(String) -> F + Send + Sync + 'static) -> Self

@@ -20,8 +20,6 @@ pub enum ErrorKind {
     Listen,
     /// The id or an address of a peer is invalid, or there are too many peers.
     Peer,
-    /// The library that the process has loaded is older than this crate needs.
-    LibraryTooOld,
     /// The system has refused a resource, such as a file descriptor.
     System,
     /// The node cannot take a connection of the program, for example because it has stopped.

@@ -153,11 +153,11 @@ fn handle(
 ) {
     match header.kind {
         ffi::MESSAGE => {
-            let (message, entries) = MessageView::read(record, &core.has_dropped_fields);
+            let (message, entries) = MessageView::read(record, &core.refusals);
             handler.message_view(header.node, header.group, message, entries);
         }
         ffi::SNAPSHOT_FILE => {
-            let (mut message, entries) = MessageView::read(record, &core.has_dropped_fields);
+            let (mut message, entries) = MessageView::read(record, &core.refusals);
             let path = PathBuf::from(OsStr::from_bytes(std::mem::take(&mut message.snapshot)));
             handler.snapshot_view(header.node, header.group, message, entries, path);
         }

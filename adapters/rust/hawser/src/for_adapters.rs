@@ -46,7 +46,7 @@ impl Node {
         message: &MessageView<'_>,
         data: &mut (impl AsyncRead + Unpin),
     ) -> Result<(), CallError> {
-        self.send_snapshot_with(node, group, message, &[], data).await
+        self.transfer_snapshot(node, group, message, data).await
     }
 }
 

@@ -1,16 +1,12 @@
 //! The trait through which a program receives what happens at its node.
 
-#[allow(deprecated)]
-use crate::Entries;
 use crate::{
-    logging, Entry, EntryViews, Evidence, LeaderLoss, LossReason, Message, MessageView, Reason, Request,
-    Status,
+    logging, EntryViews, Evidence, LeaderLoss, LossReason, Message, MessageView, Reason, Request, Status,
 };
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::path::PathBuf;
 
-/// The levels of log lines.
-const WARNING: u8 = 1;
+/// The highest level of log lines.
 pub(crate) const ERROR: u8 = 2;
 
 /// Receives what happens at a node. One task calls the functions, one at a time, so they must not
@@ -21,19 +17,27 @@ pub(crate) const ERROR: u8 = 2;
 ///
 /// | for | implement |
 /// |---|---|
-/// | messages | [`message`](Self::message), or [`message_view`](Self::message_view) to get unknown fields too |
+/// | messages | [`message`](Self::message), or [`message_view`](Self::message_view) if they can have unknown fields |
 /// | probing a follower that has missed messages | [`unreachable`](Self::unreachable) |
 /// | requests and snapshots | [`call`](Self::call) |
 /// | fast elections | [`leader_lost`](Self::leader_lost) and [`campaign`](Self::campaign) |
-#[allow(deprecated)] // The defaults call the deprecated functions, which programs still implement.
 pub trait Handler: Send + Sync + 'static {
-    /// Handles a message.
+    /// Handles a message that has no unknown fields.
     fn message(&self, _from: u64, _group: u64, _message: Message) {}
-    /// Handles a message with all its fields, for which nothing was allocated or copied. By default, drops
-    /// the unknown fields, logs the first such loss, and passes a copy to [`Handler::message`].
+    /// Handles a message with all its fields, for which nothing was allocated or copied. By default, passes a copy
+    /// to [`Handler::message`]. A [`Message`] cannot hold unknown fields, so the default refuses a message that has
+    /// some, and logs an error.
     fn message_view(&self, from: u64, group: u64, message: MessageView, entries: EntryViews) {
-        warn_of_dropped_fields(self, from, &entries);
-        self.borrowed_message(from, group, Message::from_view(&message), Entries(entries));
+        if !entries.has_unknown_fields() {
+            return self.message(from, group, Message::from_view(&message, entries));
+        }
+        if entries.count_refusal() {
+            let text = format!(
+                "a message of node {from} is refused, because Handler::message cannot get its unknown fields, \
+                 such as the context of an entry; implement Handler::message_view"
+            );
+            log(self, ERROR, &text);
+        }
     }
     /// Handles a call of another node.
     fn call(&self, request: Request) {
@@ -53,10 +57,8 @@ pub trait Handler: Send + Sync + 'static {
         self.connected(node, false, text);
     }
     /// Reports that a node does not accept this node. With [`Reason::PeerRemoved`], this node should shut
-    /// down. By default, calls [`Handler::refused`].
-    fn refused_because(&self, node: u64, _reason: Reason, text: &str) {
-        self.refused(node, text);
-    }
+    /// down.
+    fn refused_because(&self, _node: u64, _reason: Reason, _text: &str) {}
     /// Reports evidence about the process `incarnation` of a node, if both nodes have the option
     /// `fast_election`. Evidence follows the last message of that process. Each process that was heard ends
     /// in evidence against it, or in [`Handler::unwatched`]. Elections need only [`Handler::leader_lost`]
@@ -81,43 +83,27 @@ pub trait Handler: Send + Sync + 'static {
         logging::enqueue_line(level, text);
     }
     /// Handles a complete snapshot of [`crate::Node::send_snapshot_view`]. The file belongs to the handler. By
-    /// default, drops the unknown fields, logs the first such loss, and calls [`Handler::snapshot`].
-    fn snapshot_view(&self, from: u64, group: u64, message: MessageView, entries: EntryViews, path: PathBuf) {
-        warn_of_dropped_fields(self, from, &entries);
-        let entries = Entries(entries).map(Entry::from).collect();
-        self.snapshot(from, group, Message { entries, ..Message::from_view(&message) }, path);
-    }
-    /// Handles a message whose entries are not in `message`, but still in the memory of the node. By
-    /// default, copies them into the message and calls [`Handler::message`].
-    #[deprecated(since = "0.3.0", note = "implement `message_view`, which also gets the unknown fields")]
-    fn borrowed_message(&self, from: u64, group: u64, message: Message, entries: Entries) {
-        self.message(from, group, Message { entries: entries.map(Entry::from).collect(), ..message });
-    }
-    /// Handles a complete snapshot. The file belongs to the handler.
-    #[deprecated(since = "0.3.0", note = "implement `call` for `call_with_content`, or `snapshot_view`")]
-    fn snapshot(&self, _from: u64, _group: u64, _message: Message, path: PathBuf) {
+    /// default, deletes the file and logs an error.
+    fn snapshot_view(
+        &self,
+        from: u64,
+        _group: u64,
+        _message: MessageView,
+        entries: EntryViews,
+        path: PathBuf,
+    ) {
         let _ = std::fs::remove_file(path);
+        if entries.count_refusal() {
+            log(
+                self,
+                ERROR,
+                &format!("a snapshot of node {from} is refused; implement Handler::snapshot_view"),
+            );
+        }
     }
-    /// Reports that a node does not accept this node, with the reason as text.
-    #[deprecated(
-        since = "0.2.1",
-        note = "implement `refused_because`, which also gets the reason as a `Reason`"
-    )]
-    fn refused(&self, _node: u64, _reason: &str) {}
 }
 
 /// Passes a line to the handler. A panic loses only the line, because `eprintln!` panics if a disk is full.
 pub(crate) fn log(handler: &(impl Handler + ?Sized), level: u8, text: &str) {
     let _ = catch_unwind(AssertUnwindSafe(|| handler.log(level, text)));
-}
-
-/// Logs a warning, once for each node, if a message has unknown fields that the handler cannot see.
-fn warn_of_dropped_fields(handler: &(impl Handler + ?Sized), from: u64, entries: &EntryViews) {
-    if entries.drop_fields() {
-        let text = format!(
-            "a message of node {from} has unknown fields, such as the context of an entry, which the handler \
-             drops; implement Handler::message_view and Handler::snapshot_view (not logged again)"
-        );
-        log(handler, WARNING, &text);
-    }
 }

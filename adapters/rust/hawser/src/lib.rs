@@ -39,7 +39,6 @@
 // No module imports from a later group. `cargo doc` shows the methods of a type in this order, too.
 
 // Plain values, and the records of the C interface.
-mod deprecated_entries;
 mod error;
 mod evidence;
 mod kinds;
@@ -48,12 +47,12 @@ mod reason;
 mod record;
 mod refusal;
 mod status;
+mod text;
 mod view;
 
 // What a node is made from.
 mod certificates;
 mod connection;
-mod library;
 mod logging;
 mod options;
 mod relay;
@@ -85,15 +84,11 @@ mod snapshot;
 mod election;
 mod for_adapters;
 
-mod deprecated;
-
 pub use batch::{Batch, Outcome, Outcomes};
 pub use call::Call;
 pub use certificates::Certificates;
 pub use connection::Connection;
 pub use content::Content;
-#[allow(deprecated)]
-pub use deprecated_entries::{BorrowedEntry, Entries};
 pub use election::VoterState;
 pub use error::{Error, ErrorKind};
 pub use evidence::{Evidence, LeaderLoss};
@@ -108,6 +103,8 @@ pub use refusal::{Refusal, SendError};
 pub use request::Request;
 pub use sender::Sender;
 pub use status::{CallError, Lane, Status};
+#[doc(hidden)]
+pub use text::clean as __clean_text;
 pub use typed_options::*;
 pub use view::{EntryView, EntryViews, EntryWriter, MessageView};
 

@@ -28,7 +28,7 @@ pub(crate) fn enqueue_line(level: u8, text: &str) {
         1 => Level::Warn,
         _ => Level::Error,
     };
-    if LINES.try_send((level, text.into())).is_err() {
+    if LINES.try_send((level, crate::text::clean(text))).is_err() {
         DROPPED.fetch_add(1, Ordering::Relaxed);
     }
 }

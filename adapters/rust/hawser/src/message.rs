@@ -1,5 +1,5 @@
 use crate::record::{length, total_bytes, Writer, PADDING_MAX};
-use crate::{ffi, EntryView, MessageView, Refusal};
+use crate::{ffi, EntryView, EntryViews, MessageView, Refusal};
 
 /// The size from which an entry of a held message is not copied.
 const HELD_BYTES_MIN: usize = 32 << 10;
@@ -55,8 +55,10 @@ impl Entry {
 }
 
 impl Message {
-    /// Returns a copy of a view, without entries and unknown fields.
-    pub(crate) fn from_view(view: &MessageView) -> Self {
+    /// Returns a copy of a view that has no unknown fields.
+    pub(crate) fn from_view(view: &MessageView, entries: EntryViews) -> Self {
+        let copy =
+            |EntryView { term, index, kind, data, .. }| Entry { term, index, kind, data: data.to_vec() };
         Message {
             kind: view.kind,
             reject: view.reject,
@@ -68,7 +70,7 @@ impl Message {
             commit: view.commit,
             reject_hint: view.reject_hint,
             vote: view.vote,
-            entries: Vec::new(),
+            entries: entries.map(copy).collect(),
             context: view.context.to_vec(),
             metadata: view.metadata.to_vec(),
             snapshot: view.snapshot.to_vec(),

@@ -3,9 +3,7 @@
 use crate::event_loop::EventLoop;
 use crate::node_core::{Core, Stops};
 use crate::record::terminated;
-use crate::{
-    ffi, library, Certificates, Connection, Error, ErrorKind, Handler, Message, Options, Refusal, Sender,
-};
+use crate::{ffi, Certificates, Connection, Error, ErrorKind, Handler, Message, Options, Refusal, Sender};
 use std::ffi::{CStr, CString};
 use std::fmt;
 use std::sync::atomic::Ordering;
@@ -35,7 +33,6 @@ impl Node {
     /// Creates a node, which starts to listen and to connect. Must be called inside a tokio runtime
     /// with I/O.
     pub fn new(options: &Options, handler: impl Handler) -> Result<Self, Error> {
-        library::check()?;
         let (ends, ended) = watch::channel(false);
         let core = Arc::new(Core::new(options, ended)?);
         let event_loop = EventLoop::new(core.clone(), handler, ends);

@@ -7,7 +7,7 @@ use crate::record::Writer;
 use crate::status::Response;
 use crate::{ffi, CallError, Entry, Error, ErrorKind, Message, Options, Refusal, Status};
 use std::collections::{HashMap, HashSet};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use tokio::sync::{oneshot, watch};
 
@@ -22,8 +22,8 @@ pub(crate) struct Core {
     pub(crate) stopping: AtomicBool,
     /// Held while a thread stops the node without patience.
     stop_lock: Mutex<()>,
-    /// True if the handler has dropped unknown fields.
-    pub(crate) has_dropped_fields: AtomicBool,
+    /// The number of messages and snapshots that the defaults of the handler have refused.
+    pub(crate) refusals: AtomicU64,
     pub(crate) pem_files: Option<PemFiles>,
     pub(crate) dialer: Option<Dialer>,
     /// None if the node serves all peers.
@@ -108,13 +108,13 @@ impl Core {
             let error = Error::of_creation(&reason);
             return Err(if pem_files.is_some() { PemFiles::reword(&error) } else { error });
         }
-        let (state, stopping, stop_lock, has_dropped_fields) = Default::default();
+        let (state, stopping, stop_lock, refusals) = Default::default();
         Ok(Core {
             node,
             state,
             stopping,
             stop_lock,
-            has_dropped_fields,
+            refusals,
             pem_files,
             dialer,
             admission: Admission::of(options),

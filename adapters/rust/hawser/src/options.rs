@@ -109,14 +109,17 @@ impl Options {
 
     /// Returns the options as `hawser_create` expects them, and the files that must outlive the node.
     pub(crate) fn open(&self) -> Result<(CString, Option<PemFiles>), Error> {
-        let Some(certificates) = &self.certificates else {
-            return Ok((self.to_c()?, None));
-        };
-        let files = PemFiles::open(certificates)?;
-        let names = ["tls_certificate_file", "tls_key_file", "tls_ca_file"];
-        let set = |options: Options, (name, path): (&str, String)| options.set(name, &path);
-        let options = names.into_iter().zip(files.paths()).fold(self.clone(), set);
-        Ok((options.to_c()?, Some(files)))
+        let mut options = self.clone();
+        // A port of the node would bypass the checks that the program makes for its connections.
+        if self.dialer.is_some() && self.get("listen_address").is_none() {
+            options = options.set("listen_address", "none");
+        }
+        let files = self.certificates.as_ref().map(PemFiles::open).transpose()?;
+        let paths = files.iter().flat_map(PemFiles::paths);
+        for (name, path) in ["tls_certificate_file", "tls_key_file", "tls_ca_file"].into_iter().zip(paths) {
+            options = options.set(name, &path);
+        }
+        Ok((options.to_c()?, files))
     }
 
     fn to_c(&self) -> Result<CString, Error> {

@@ -7,7 +7,7 @@ use crate::call::timeout_ms;
 use crate::node_core::{Core, OpenSnapshot};
 use crate::record::Writer;
 use crate::status::Response;
-use crate::{ffi, Call, CallError, Entry, EntryWriter, Lane, MessageView, Node, Refusal, Status};
+use crate::{ffi, Call, CallError, Lane, MessageView, Node, Refusal, Status};
 use std::io;
 use std::os::fd::{IntoRawFd, OwnedFd};
 use std::time::Duration;
@@ -30,23 +30,15 @@ fn open_pipe() -> Result<(pipe::Sender, OwnedFd), CallError> {
 }
 
 /// Returns the record of a MsgSnap.
-fn snapshot_record(
-    node: u64,
-    group: u64,
-    message: &MessageView,
-    entries: &[Entry],
-) -> Result<Writer, CallError> {
+fn snapshot_record(node: u64, group: u64, message: &MessageView) -> Result<Writer, CallError> {
     if message.snapshot.len() > MESSAGE_BYTES_MAX {
         return Err(CallError::new(
             Status::NotSent,
             "the MsgSnap is too large; pass its data as the content",
         ));
     }
-    let add_entries = |to: &mut EntryWriter| entries.iter().for_each(|entry| to.push(entry.view()));
     let mut record = Writer::default();
-    message
-        .write(node, group, add_entries, &mut record, &mut Writer::default())
-        .map_err(CallError::refused)?;
+    message.write(node, group, |_| {}, &mut record, &mut Writer::default()).map_err(CallError::refused)?;
     Ok(record)
 }
 
@@ -99,16 +91,15 @@ async fn copy(
 }
 
 impl Node {
-    /// Sends a MsgSnap with these entries, and `data` as its content.
-    pub(crate) async fn send_snapshot_with(
+    /// Sends a MsgSnap with `data` as its content.
+    pub(crate) async fn transfer_snapshot(
         &self,
         node: u64,
         group: u64,
         message: &MessageView<'_>,
-        entries: &[Entry],
         data: &mut (impl AsyncRead + Unpin),
     ) -> Result<(), CallError> {
-        let record = snapshot_record(node, group, message, entries)?;
+        let record = snapshot_record(node, group, message)?;
         let (pipe, receiver) = open_pipe()?;
         let transfer = self.start_snapshot((node, group), record, receiver)?;
         provide(&self.core, transfer, pipe, data).await.map(drop)

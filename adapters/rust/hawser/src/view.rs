@@ -3,7 +3,7 @@
 use crate::record::{length, total_bytes, Reader, Writer, ENTRIES_MAX, MESSAGE_BYTES_MAX, PADDING_MAX};
 use crate::{ffi, Refusal};
 use std::fmt;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 /// A Raft message without its entries, which borrows all its bytes.
 ///
@@ -53,15 +53,19 @@ pub struct EntryViews<'a> {
     fields: Reader<'a>,
     position: u32,
     count: u32,
-    /// True if the handler of the node has dropped unknown fields.
-    has_dropped_fields: &'a AtomicBool,
+    /// The number of messages and snapshots that the defaults of the node's handler have refused.
+    refusals: &'a AtomicU64,
 }
 
 impl EntryViews<'_> {
-    /// Records that the unknown fields of the message and its entries are dropped. Returns true if there are
-    /// some, and if they are the first ones that the node drops.
-    pub(crate) fn drop_fields(&self) -> bool {
-        !self.fields.is_empty() && !self.has_dropped_fields.swap(true, Ordering::Relaxed)
+    /// Returns true if the message, its snapshot or one of the remaining entries has unknown fields.
+    pub(crate) fn has_unknown_fields(&self) -> bool {
+        !self.fields.is_empty()
+    }
+
+    /// Counts the message as refused. Returns true for the first refusal of the node, and for every hundredth.
+    pub(crate) fn count_refusal(&self) -> bool {
+        (self.refusals.fetch_add(1, Ordering::Relaxed) + 1) % 100 == 1
     }
 }
 
@@ -243,7 +247,7 @@ impl<'a> MessageView<'a> {
     }
 
     /// Returns the message in a record that Hawser has written, and its entries.
-    pub(crate) fn read(record: &'a [u8], has_dropped_fields: &'a AtomicBool) -> (Self, EntryViews<'a>) {
+    pub(crate) fn read(record: &'a [u8], refusals: &'a AtomicU64) -> (Self, EntryViews<'a>) {
         let mut reader = Reader::new(record);
         let header: ffi::MessageHeader = reader.header();
         let entries = reader.clone();
@@ -254,7 +258,7 @@ impl<'a> MessageView<'a> {
         let metadata = reader.bytes(header.metadata_bytes);
         let snapshot = reader.bytes(header.snapshot_bytes);
         let (fields, count) = (reader.clone(), header.entries);
-        let entries = EntryViews { entries, fields, position: 0, count, has_dropped_fields };
+        let entries = EntryViews { entries, fields, position: 0, count, refusals };
         let snapshot_unknown_fields = read_fields_of(ffi::OF_SNAPSHOT, &mut reader);
         let unknown_fields = read_fields_of(ffi::OF_MESSAGE, &mut reader);
         let message = MessageView {

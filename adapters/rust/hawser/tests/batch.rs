@@ -1,8 +1,7 @@
 //! Tests batches, unknown fields, and nodes with many groups.
 
 use hawser::{
-    Batch, Entry, EntryView, EntryViews, Handler, Lane, LossReason, Message, MessageView, Node, Options,
-    Refusal,
+    Batch, EntryView, EntryViews, Handler, Lane, LossReason, Message, MessageView, Node, Options, Refusal,
 };
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
@@ -226,21 +225,6 @@ async fn snapshot_in_file_keeps_unknown_fields() {
     from.send_snapshot_view(2, 9, &message, &mut &b"content"[..]).await.unwrap();
     let expected = MessageView { snapshot: b"content", ..message };
     assert_eq!(next(&mut arrived).await, (9, format!("{expected:?} []")));
-}
-
-#[tokio::test]
-async fn handler_for_plain_messages_gets_all_other_fields() {
-    let (from, _lost) = sender();
-    let (messages, mut arrived) = unbounded_channel();
-    let _to = receiver(&from, 2, Plain(messages)).await;
-    let mut batch = Batch::new();
-    let append = MessageView { kind: 3, context: b"c", unknown_fields: b"\x78\x05", ..Default::default() };
-    let entry = EntryView { data: b"d", unknown_fields: b"\x32\x01e", ..Default::default() };
-    batch.push_view(2, 7, &append, |entries| entries.push(entry));
-    send_all(&from, &mut batch);
-    let entries = vec![Entry { data: b"d".into(), ..Default::default() }];
-    let expected = Message { kind: 3, context: b"c".into(), entries, ..Default::default() };
-    assert_eq!(next(&mut arrived).await, (7, expected));
 }
 
 #[tokio::test]

@@ -29,6 +29,14 @@ fn options(id: u64) -> Options {
     Options::new(id, "test").listen_address("none").endpoints(["echo"])
 }
 
+#[tokio::test]
+async fn node_with_dialer_opens_port_only_on_request() {
+    let dialing = Options::new(1, "test").dialer(TcpStream::connect);
+    let address = |options: &Options| Node::new(options, Echo::default()).unwrap().address();
+    assert_eq!(address(&dialing), "none");
+    assert!(address(&dialing.listen_address("127.0.0.1:0")).starts_with("127.0.0.1:"));
+}
+
 async fn until(condition: impl Fn() -> bool) {
     let deadline = Instant::now() + PATIENCE;
     while !condition() {
@@ -61,6 +69,7 @@ async fn exchange(dialed: impl Into<Connection>, accepted: impl Into<Connection>
     };
     let [one, two] = [options(1).dialer(dial), options(2)].map(|it| Node::new(&it, Echo::default()).unwrap());
     assert_eq!(one.address(), "none");
+    two.set_peer(1, "").unwrap();
     two.accept(accepted).unwrap();
     one.set_peer(2, "app://any text").unwrap();
     let request = Vec::from_iter((0..=250).cycle().take(3 << 20));

@@ -1,10 +1,8 @@
 //! Tests that every operation ends when a handler, a runtime or a source fails, and that nothing is sent
 //! of a request that is too large.
 
-#![allow(deprecated)] // The deprecated functions must keep working.
-
-use hawser::{Batch, EntryView, MessageView};
-use hawser::{CallError, Entry, Handler, Lane, Message, Node, Options, Reason, Request, SendError, Status};
+use hawser::{Batch, EntryView, EntryViews, MessageView};
+use hawser::{CallError, Entry, Handler, Lane, Message, Node, Options, Reason, Refusal, Request, Status};
 use std::future::Future;
 use std::io;
 use std::path::PathBuf;
@@ -59,7 +57,7 @@ impl Handler for Server {
         assert!(!message.reject, "a bug in the handler");
         self.received().messages += 1;
     }
-    fn snapshot(&self, _from: u64, _group: u64, _message: Message, path: PathBuf) {
+    fn snapshot_view(&self, _from: u64, _group: u64, _: MessageView, _: EntryViews, path: PathBuf) {
         self.received().snapshots.push(std::fs::read(&path).unwrap());
         std::fs::remove_file(path).unwrap();
     }
@@ -152,17 +150,17 @@ impl Pair {
     async fn expect_stopped(&self, call: hawser::Call, reason: &str) {
         expect_error(ended(call).await, Status::Unavailable, reason);
         expect_error(ended(self.a.call(2, "ok", b"", Lane::Normal, LONG)).await, Status::NotSent, reason);
-        let sent = ended(self.a.send_snapshot(2, 0, &snapshot(), &mut &b"data"[..])).await;
+        let sent = ended(self.a.send_snapshot_view(2, 0, &snapshot(), &mut &b"data"[..])).await;
         expect_error(sent, Status::NotSent, reason);
         assert!(!self.a.is_connected(2));
         wait_until(|| !self.b.is_connected(1)).await;
         ended(self.a.shutdown(LONG)).await;
-        assert_eq!(self.a.send(2, 0, &heartbeat()), Err(SendError::Stopped));
+        assert_eq!(self.a.try_send(2, 0, &heartbeat()), Err(Refusal::Stopped));
     }
 
     /// Sends a snapshot, and checks that node 2 has received no other one.
     async fn expect_only_next_snapshot(&self, group: u64) {
-        ended(self.a.send_snapshot(2, group, &snapshot(), &mut &b"whole"[..])).await.unwrap();
+        ended(self.a.send_snapshot_view(2, group, &snapshot(), &mut &b"whole"[..])).await.unwrap();
         wait_until(|| !self.at_b.received().snapshots.is_empty()).await;
         assert!(self.at_b.received().snapshots == [b"whole"]);
     }
@@ -174,19 +172,23 @@ fn expect_error<T: std::fmt::Debug>(result: Result<T, CallError>, status: Status
     assert!(error.status == status && error.text.contains(text), "{error}");
 }
 
+fn snapshot_with(data: Vec<u8>) -> Message {
+    Message { kind: 7, term: 1, index: 5, snapshot: data, ..Default::default() }
+}
+
 fn heartbeat() -> Message {
     Message { kind: 8, ..Default::default() }
 }
 
-fn snapshot() -> Message {
-    Message { kind: 7, term: 1, index: 5, ..Default::default() }
+fn snapshot() -> MessageView<'static> {
+    MessageView { kind: 7, term: 1, index: 5, ..Default::default() }
 }
 
 /// Starts a snapshot to node 2 in a task, and returns when its source has stalled.
 async fn stall_snapshot(node: &Node, group: u64) -> (JoinHandle<Result<(), CallError>>, DuplexStream) {
     let (mut writer, mut source) = tokio::io::duplex(4096);
     let node = node.clone();
-    let task = tokio::spawn(async move { node.send_snapshot(2, group, &snapshot(), &mut source).await });
+    let task = tokio::spawn(async move { node.send_snapshot_view(2, group, &snapshot(), &mut source).await });
     // The pipe to Hawser holds less, so Hawser has begun to read.
     ended(writer.write_all(&[7; 200_000])).await.unwrap();
     (task, writer)
@@ -288,16 +290,26 @@ async fn nothing_of_huge_request_or_message_is_sent() {
             entries: vec![Entry { data: huge(), ..Default::default() }],
             ..Default::default()
         },
-        Message { context: huge(), ..snapshot() },
-        Message { metadata: huge(), ..snapshot() },
-        Message { snapshot: huge(), ..snapshot() },
+        Message { context: huge(), ..snapshot_with(Vec::new()) },
+        Message { metadata: huge(), ..snapshot_with(Vec::new()) },
+        snapshot_with(huge()),
     ];
     let mut data = &b"data"[..];
     for message in messages {
-        assert_eq!(pair.a.send(2, 0, &message), Err(SendError::TooLarge));
-        expect_error(pair.a.send_snapshot(2, 0, &message, &mut data).await, Status::NotSent, "too large");
+        assert_eq!(pair.a.try_send(2, 0, &message), Err(Refusal::TooLarge));
     }
-    let result = pair.a.call_with_data(2, "ok", &huge(), &mut data, PATIENCE).await;
+    for message in [
+        MessageView { context: &huge(), ..snapshot() },
+        MessageView { metadata: &huge(), ..snapshot() },
+        MessageView { snapshot: &huge(), ..snapshot() },
+    ] {
+        expect_error(
+            pair.a.send_snapshot_view(2, 0, &message, &mut data).await,
+            Status::NotSent,
+            "too large",
+        );
+    }
+    let result = pair.a.call_with_content(2, "ok", &huge(), &mut data, PATIENCE, PATIENCE).await;
     expect_error(result, Status::NotSent, "too large");
     assert_eq!(data, b"data");
     pair.a.call(2, "ok", b"", Lane::Bulk, PATIENCE).await.unwrap();
@@ -319,12 +331,12 @@ async fn no_node_accepts_messages_above_500_mib() {
 }
 
 #[tokio::test]
-async fn call_with_data_refuses_endpoint_above_255_bytes() {
+async fn call_with_content_refuses_endpoint_above_255_bytes() {
     let pair = pair().await;
     let (longest, cut_to_ok) = ("x".repeat(255), format!("ok{}", "x".repeat(256)));
-    let result = pair.a.call_with_data(2, &cut_to_ok, b"", &mut &b"data"[..], PATIENCE).await;
+    let result = pair.a.call_with_content(2, &cut_to_ok, b"", &mut &b"data"[..], PATIENCE, PATIENCE).await;
     expect_error(result, Status::NotSent, "endpoint");
-    pair.a.call_with_data(2, &longest, b"", &mut &b"data"[..], PATIENCE).await.unwrap();
+    pair.a.call_with_content(2, &longest, b"", &mut &b"data"[..], PATIENCE, PATIENCE).await.unwrap();
     assert_eq!(pair.at_b.received().endpoints, [longest]);
 }
 
@@ -335,11 +347,11 @@ async fn data_of_one_caller_does_not_end_that_of_another() {
     pair.b.set_peer(3, "").unwrap();
     third.set_peer(2, &pair.b.address()).unwrap();
     let (mut writer, mut source) = tokio::io::duplex(64 << 10);
-    let first = pair.a.call_with_data(2, "ok", b"", &mut source, PATIENCE);
+    let first = pair.a.call_with_content(2, "ok", b"", &mut source, PATIENCE, PATIENCE);
     let second = async {
         // More than the sender buffers, so the receiver has opened the first transfer.
         writer.write_all(&vec![1; 32 << 20]).await.unwrap();
-        let response = third.call_with_data(2, "ok", b"", &mut &b"other"[..], PATIENCE).await;
+        let response = third.call_with_content(2, "ok", b"", &mut &b"other"[..], PATIENCE, PATIENCE).await;
         drop(writer);
         response
     };
@@ -393,11 +405,11 @@ async fn content_that_has_gone_through_file_is_read_like_stream() {
     let mut source = &b"data"[..];
     let receive = async {
         let (mut request, mut content) = (pair.next_request().await, Vec::new());
-        assert!(request.file.is_some());
         request.take_content().unwrap().read_to_end(&mut content).await.unwrap();
         request.respond(&content);
     };
-    let (response, ()) = tokio::join!(pair.a.call_with_data(2, "hold", b"", &mut source, PATIENCE), receive);
+    let (response, ()) =
+        tokio::join!(pair.a.call_with_content(2, "hold", b"", &mut source, PATIENCE, PATIENCE), receive);
     assert_eq!(response.unwrap(), b"data");
 }
 
@@ -411,7 +423,7 @@ async fn content_without_progress_ends_call() {
     }
     pair.at_b.received().held.clear();
     ended(pair.b.shutdown(Duration::ZERO)).await;
-    assert!(ended(pair.a.call_with_data(2, "ok", b"", &mut &b"data"[..], limit)).await.is_err());
+    assert!(ended(pair.a.call_with_content(2, "ok", b"", &mut &b"data"[..], limit, limit)).await.is_err());
 }
 
 #[tokio::test]
@@ -425,34 +437,43 @@ async fn handler_gets_reasons_as_codes() {
 }
 
 #[tokio::test]
-async fn first_loss_of_unknown_fields_is_logged_at_each_node() {
+async fn message_with_unknown_fields_is_refused_unless_handler_can_see_them() {
     let plain = MessageView { kind: Message::APPEND, ..Default::default() };
-    let fields = b"\x82\x01\x02id";
-    for owner in ["message", "entry", "snapshot"] {
+    let fields = &b"\x82\x01\x02id"[..];
+    for (message, unknown_fields) in [
+        (MessageView { unknown_fields: fields, ..plain }, &b""[..]),
+        (MessageView { snapshot_unknown_fields: fields, ..plain }, b""),
+        (plain, fields),
+    ] {
         let (pair, mut batch) = (pair().await, Batch::new());
-        let warnings =
-            || pair.at_b.received().log.iter().filter(|line| line.contains("message_view")).count();
-        pair.a.try_send(2, 0, &Message { kind: Message::APPEND, ..Default::default() }).unwrap();
-        wait_until(|| pair.at_b.received().messages == 1).await;
-        assert_eq!(warnings(), 0);
-        let (message, entry) = (MessageView { unknown_fields: fields, ..plain }, EntryView::default());
-        for _ in 0..2 {
-            match owner {
-                "message" => batch.push_view(2, 0, &message, |_| {}),
-                "entry" => {
-                    batch.push_view(2, 0, &plain, |to| to.push(EntryView { unknown_fields: fields, ..entry }))
-                }
-                _ => {
-                    let message = MessageView { kind: Message::SNAPSHOT, ..message };
-                    ended(pair.a.send_snapshot_view(2, 0, &message, &mut &b"data"[..])).await.unwrap();
-                }
-            }
+        for _ in 0..101 {
+            batch.push_view(2, 0, &message, |to| to.push(EntryView { unknown_fields, ..Default::default() }));
         }
+        batch.push_view(2, 0, &plain, |to| to.push(EntryView::default()));
         pair.a.send_batch(&mut batch).for_each(|outcome| outcome.result.unwrap());
-        wait_until(|| Some(pair.at_b.received()).is_some_and(|at| at.messages + at.snapshots.len() == 3))
-            .await;
-        assert_eq!(warnings(), 1, "{owner}");
+        // The call follows the messages in their lane.
+        ended(pair.a.call(2, "ok", b"", Lane::Normal, LONG)).await.unwrap();
+        let received = pair.at_b.received();
+        assert_eq!(received.messages, 1);
+        assert_eq!(received.log.iter().filter(|line| line.contains("Handler::message_view")).count(), 2);
     }
+}
+
+#[tokio::test]
+async fn snapshot_that_handler_does_not_take_is_logged() {
+    struct OnlyLog(Server);
+    impl Handler for OnlyLog {
+        fn log(&self, _level: u8, text: &str) {
+            self.0.received().log.push(text.into());
+        }
+    }
+    let at_b = Server::default();
+    let a = Node::new(&options(1), Server::default()).unwrap();
+    let b = Node::new(&options(2), OnlyLog(at_b.clone())).unwrap();
+    b.set_peer(1, "").unwrap();
+    a.set_peer(2, &b.address()).unwrap();
+    ended(a.send_snapshot_view(2, 0, &snapshot(), &mut &b"data"[..])).await.unwrap();
+    wait_until(|| at_b.received().log.iter().any(|line| line.contains("Handler::snapshot_view"))).await;
 }
 
 /// A source that fails like a connection whose other end has gone.
@@ -468,7 +489,7 @@ impl AsyncRead for Broken {
 async fn snapshot_whose_source_has_broken_pipe_does_not_arrive() {
     let pair = pair().await;
     let mut source = AsyncReadExt::chain(&b"beginning"[..], Broken);
-    let result = ended(pair.a.send_snapshot(2, 0, &snapshot(), &mut source)).await;
+    let result = ended(pair.a.send_snapshot_view(2, 0, &snapshot(), &mut source)).await;
     expect_error(result, Status::RequestError, "broken pipe");
     pair.expect_only_next_snapshot(0).await;
 }
@@ -477,7 +498,7 @@ async fn snapshot_whose_source_has_broken_pipe_does_not_arrive() {
 async fn stalled_source_does_not_hold_up_other_snapshots() {
     let pair = pair().await;
     let _stalled = [stall_snapshot(&pair.a, 1).await, stall_snapshot(&pair.a, 2).await];
-    let second = pair.a.send_snapshot(2, 1, &snapshot(), &mut &b"second"[..]).await;
+    let second = pair.a.send_snapshot_view(2, 1, &snapshot(), &mut &b"second"[..]).await;
     expect_error(second, Status::NotSent, "another snapshot");
     pair.expect_only_next_snapshot(3).await;
 }
@@ -495,7 +516,7 @@ async fn expect_rest(at: &Server, stalled: JoinHandle<Result<(), CallError>>, mu
 async fn result_of_snapshot_in_message_does_not_end_stream_of_same_group() {
     let pair = pair().await;
     let (stalled, writer) = stall_snapshot(&pair.a, 1).await;
-    pair.a.try_send(2, 1, &Message { snapshot: b"small".into(), ..snapshot() }).unwrap();
+    pair.a.try_send(2, 1, &snapshot_with(b"small".into())).unwrap();
     // The response acknowledges the message before it.
     ended(pair.a.call(2, "ok", b"", Lane::Bulk, LONG)).await.unwrap();
     assert_eq!(pair.at_b.received().messages, 1);
@@ -507,9 +528,10 @@ async fn loss_of_snapshot_in_message_does_not_end_stream_of_same_group() {
     let (at_a, at_b) = (Server::default(), Server::default());
     let a = Node::new(&options(1), at_a.clone()).unwrap();
     let b = Node::new(&options(2).set("message_bytes_max", "200000"), at_b.clone()).unwrap();
+    b.set_peer(1, "").unwrap();
     a.set_peer(2, &b.address()).unwrap();
     let (stalled, writer) = stall_snapshot(&a, 1).await;
-    a.try_send(2, 1, &Message { snapshot: vec![1; 400_000], ..snapshot() }).unwrap();
+    a.try_send(2, 1, &snapshot_with(vec![1; 400_000])).unwrap();
     wait_until(|| at_a.received().unreachable.contains(&(2, 1))).await;
     expect_rest(&at_b, stalled, writer).await;
 }
@@ -517,7 +539,7 @@ async fn loss_of_snapshot_in_message_does_not_end_stream_of_same_group() {
 #[tokio::test]
 async fn failed_snapshot_is_reported_to_handler_too() {
     let pair = pair().await;
-    let result = ended(pair.a.send_snapshot(9, 4, &snapshot(), &mut &b"data"[..])).await;
+    let result = ended(pair.a.send_snapshot_view(9, 4, &snapshot(), &mut &b"data"[..])).await;
     expect_error(result, Status::Unavailable, "");
     wait_until(|| pair.at_a.received().unreachable.contains(&(9, 4))).await;
     stall_snapshot(&pair.a, 5).await.0.abort();
@@ -527,8 +549,8 @@ async fn failed_snapshot_is_reported_to_handler_too() {
 #[tokio::test]
 async fn content_takes_place_of_data_in_message() {
     let pair = pair().await;
-    let message = Message { snapshot: b"name".into(), ..snapshot() };
-    ended(pair.a.send_snapshot(2, 0, &message, &mut &b"whole"[..])).await.unwrap();
+    let message = MessageView { snapshot: b"name", ..snapshot() };
+    ended(pair.a.send_snapshot_view(2, 0, &message, &mut &b"whole"[..])).await.unwrap();
     wait_until(|| pair.at_b.received().snapshots == [b"whole"]).await;
 }
 
@@ -545,7 +567,7 @@ impl AsyncRead for Panics {
 async fn snapshot_whose_source_panics_does_not_arrive() {
     let pair = pair().await;
     let (a, mut source) = (pair.a.clone(), AsyncReadExt::chain(&b"beginning"[..], Panics));
-    let sent = tokio::spawn(async move { a.send_snapshot(2, 0, &snapshot(), &mut source).await });
+    let sent = tokio::spawn(async move { a.send_snapshot_view(2, 0, &snapshot(), &mut source).await });
     assert!(ended(sent).await.unwrap_err().is_panic());
     pair.expect_only_next_snapshot(0).await;
 }
@@ -570,7 +592,7 @@ async fn snapshot_directly_after_dropped_one_arrives() {
     let pair = pair().await;
     let (_writer, mut source) = tokio::io::duplex(16);
     let message = snapshot();
-    let mut dropped = Box::pin(pair.a.send_snapshot(2, 1, &message, &mut source));
+    let mut dropped = Box::pin(pair.a.send_snapshot_view(2, 1, &message, &mut source));
     assert!(dropped.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
     drop(dropped);
     pair.expect_only_next_snapshot(1).await;
@@ -592,7 +614,7 @@ async fn snapshot_that_is_dropped_during_shutdown_does_not_arrive() {
     let pair = pair().await;
     let (stalled, _writer) = stall_snapshot(&pair.a, 1).await;
     let drop_snapshot = async {
-        wait_until(|| pair.a.send(2, 0, &heartbeat()) == Err(SendError::Stopped)).await;
+        wait_until(|| pair.a.try_send(2, 0, &heartbeat()) == Err(Refusal::Stopped)).await;
         stalled.abort();
     };
     ended(async { tokio::join!(pair.a.shutdown(Duration::from_secs(1)), drop_snapshot) }).await;

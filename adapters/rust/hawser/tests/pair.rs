@@ -1,12 +1,12 @@
 //! Tests the crate with two nodes in one process.
 
-#![allow(deprecated)] // The deprecated functions must keep working.
-
-use hawser::{Entry, Handler, Lane, Message, Node, Options, Request, SendError, Status};
-use std::io::Read;
+use hawser::{
+    Entry, EntryViews, Handler, Lane, Message, MessageView, Node, Options, Refusal, Request, SendError,
+    Status,
+};
 use std::path::PathBuf;
 use std::time::Duration;
-use tokio::io::AsyncWriteExt;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::mpsc::{unbounded_channel, UnboundedReceiver, UnboundedSender};
 use tokio::time::timeout;
 
@@ -23,17 +23,19 @@ impl Handler for Server {
         assert_eq!((from, group), (1, 7));
         self.messages.send(message).unwrap();
     }
-    fn snapshot(&self, _from: u64, _group: u64, _message: Message, path: PathBuf) {
+    fn snapshot_view(&self, _from: u64, _group: u64, _: MessageView, _: EntryViews, path: PathBuf) {
         self.files.send(path).unwrap();
     }
     fn call(&self, mut request: Request) {
         match request.endpoint.as_str() {
             "echo" => {
-                let mut response = request.data.clone();
-                if let Some(file) = &mut request.file {
-                    file.read_to_end(&mut response).unwrap();
-                }
-                request.respond(&response);
+                tokio::spawn(async move {
+                    let mut response = request.data.clone();
+                    if let Ok(mut content) = request.take_content() {
+                        content.read_to_end(&mut response).await.unwrap();
+                    }
+                    request.respond(&response);
+                });
             }
             "fail" => request.fail(Status::ServerError, "the disk is full"),
             _ => drop(request),
@@ -79,9 +81,9 @@ async fn message_arrives_unchanged() {
         ..Default::default()
     };
     // Messages are accepted before the nodes are connected.
-    pair.a.send(2, 7, &sent).unwrap();
+    pair.a.try_send(2, 7, &sent).unwrap();
     assert_eq!(timeout(PATIENCE, pair.messages.recv()).await.unwrap(), Some(sent.clone()));
-    assert_eq!(pair.a.send(5, 7, &sent), Err(SendError::UnknownPeer));
+    assert_eq!(pair.a.try_send(5, 7, &sent), Err(Refusal::UnknownPeer));
 }
 
 #[tokio::test]
@@ -135,8 +137,8 @@ async fn call_returns_response_or_error() {
 async fn snapshot_arrives_as_file() {
     let mut pair = pair("snapshot");
     let content = vec![5; 2 << 20];
-    let snapshot = Message { kind: 7, term: 1, index: 5, ..Default::default() };
-    pair.a.send_snapshot(2, 0, &snapshot, &mut &content[..]).await.unwrap();
+    let snapshot = MessageView { kind: 7, term: 1, index: 5, ..Default::default() };
+    pair.a.send_snapshot_view(2, 0, &snapshot, &mut &content[..]).await.unwrap();
     let path = timeout(PATIENCE, pair.files.recv()).await.unwrap().unwrap();
     assert!(std::fs::read(path).unwrap() == content);
 }
@@ -146,14 +148,15 @@ async fn snapshot_arrives_as_file() {
 async fn snapshot_whose_future_is_dropped_does_not_arrive() {
     let mut pair = pair("dropped");
     pair.a.call(2, "echo", b"", Lane::Normal, PATIENCE).await.unwrap();
-    let snapshot = Message { kind: 7, term: 1, index: 5, ..Default::default() };
+    let snapshot = MessageView { kind: 7, term: 1, index: 5, ..Default::default() };
     for group in 0..50 {
         let (mut source, mut data) = tokio::io::duplex(16);
         source.write_all(b"beginning").await.unwrap();
-        let sent = timeout(Duration::from_millis(2), pair.a.send_snapshot(2, group, &snapshot, &mut data));
+        let sent =
+            timeout(Duration::from_millis(2), pair.a.send_snapshot_view(2, group, &snapshot, &mut data));
         assert!(sent.await.is_err());
     }
-    pair.a.send_snapshot(2, 50, &snapshot, &mut &b"whole"[..]).await.unwrap();
+    pair.a.send_snapshot_view(2, 50, &snapshot, &mut &b"whole"[..]).await.unwrap();
     let path = timeout(PATIENCE, pair.files.recv()).await.unwrap().unwrap();
     assert_eq!(std::fs::read_to_string(path).unwrap(), "whole");
 }
@@ -170,7 +173,7 @@ async fn node_describes_its_peers() {
 #[tokio::test]
 async fn data_arrives_before_its_call() {
     let pair = pair("data");
-    let response = pair.a.call_with_data(2, "echo", b"got ", &mut &b"data"[..], PATIENCE).await;
+    let response = pair.a.call_with_content(2, "echo", b"got ", &mut &b"data"[..], PATIENCE, PATIENCE).await;
     assert_eq!(response, Ok(b"got data".to_vec()));
 }
 

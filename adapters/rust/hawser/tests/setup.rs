@@ -85,9 +85,7 @@ async fn drained_peer_has_refusal_of_its_own() {
     run(&hawserctl, &format!("--address={admin} --token_file={token} --timeout_seconds=60 drain 2")).await;
     let heartbeat = Message { kind: Message::HEARTBEAT, ..Default::default() };
     assert_eq!(from.try_send(2, 0, &heartbeat), Err(Refusal::Drained));
-    #[allow(deprecated)]
-    let result = from.send(2, 0, &heartbeat);
-    assert_eq!(result, Err(SendError::Stopped));
+    assert_eq!(from.sender().send(2, 0, heartbeat), Err(SendError::Stopped));
 }
 
 #[tokio::test]
@@ -216,11 +214,11 @@ async fn logger_of_program_gets_lines_also_after_its_panic() {
     static LOGGER: Logger = Logger(Mutex::new(Vec::new()));
     log::set_logger(&LOGGER).unwrap();
     log::set_max_level(log::LevelFilter::Info);
-    for (level, text) in [(0, "news"), (2, "panic"), (2, "failure")] {
+    for (level, text) in [(0, "news\n\x1b\u{9b}\u{202e}ü"), (2, "panic"), (2, "failure")] {
         Quiet.log(level, text);
     }
     use log::Level::{Error, Info, Warn};
-    for (level, text) in [(Info, "news"), (Warn, "1 log lines were dropped"), (Error, "failure")] {
+    for (level, text) in [(Info, "news????ü"), (Warn, "1 log lines were dropped"), (Error, "failure")] {
         wait_until(|| LOGGER.0.lock().unwrap().contains(&(level, text.into()))).await;
     }
 }

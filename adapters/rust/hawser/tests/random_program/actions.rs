@@ -78,8 +78,6 @@ fn send_message(world: &World, item: Arc<Item>, node: &Node) {
     let (plan, message) = (&item.plan, item.plan.owned_message());
     let is_accepted = world.ledger.send(std::slice::from_ref(&item), || match plan.way {
         Way::Held => node.sender().send(plan.to, plan.group, message).is_ok(),
-        #[allow(deprecated)]
-        _ if world.rng().bool() => node.send(plan.to, plan.group, &message).is_ok(),
         _ => node.try_send(plan.to, plan.group, &message).is_ok(),
     });
     record_acceptance(&item, is_accepted);
@@ -114,11 +112,10 @@ async fn transfer(node: Node, item: Arc<Item>, mut source: Source) -> Response {
     let (plan, source) = (&item.plan, &mut source);
     let (to, request) = (plan.to, plan.numbered_request());
     let sent = match plan.way {
-        #[allow(deprecated)]
-        Way::Snapshot => node.send_snapshot(to, plan.group, &plan.owned_message(), source).await,
         Way::SnapshotView => node.send_snapshot_view(to, plan.group, &plan.message, source).await,
-        #[allow(deprecated)]
-        Way::ContentAsFile => return node.call_with_data(to, "file", &request, source, PATIENCE).await,
+        Way::ContentAsFile => {
+            return node.call_with_content(to, "file", &request, source, PATIENCE, PATIENCE).await
+        }
         Way::Call => return node.call(to, "call", &request, plan.lane, PATIENCE).await,
         _ => return node.call_with_content(to, "stream", &request, source, PATIENCE, PATIENCE).await,
     };

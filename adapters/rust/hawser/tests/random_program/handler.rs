@@ -96,7 +96,7 @@ impl Handler for Member {
         self.act(1);
     }
 
-    fn refused(&self, _node: u64, _reason: &str) {
+    fn refused_because(&self, _node: u64, _reason: Reason, _text: &str) {
         self.act(1);
     }
 

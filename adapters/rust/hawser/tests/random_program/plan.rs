@@ -21,19 +21,17 @@ pub enum Way {
     Batch,
     BatchOfViews,
     Call,
-    Snapshot,
     SnapshotView,
     ContentAsStream,
     ContentAsFile,
 }
 
-pub const WAYS: [Way; 9] = [
+pub const WAYS: [Way; 8] = [
     Way::Copied,
     Way::Held,
     Way::Batch,
     Way::BatchOfViews,
     Way::Call,
-    Way::Snapshot,
     Way::SnapshotView,
     Way::ContentAsStream,
     Way::ContentAsFile,
