@@ -12,7 +12,7 @@ import toolchains  # noqa: E402
 
 # Each workspace has the same options for all commands, so that Cargo builds a dependency once.
 OPTIONS = ("--locked", "--workspace")
-# The workspace of the members tests these crates, with a release of openraft.
+# The workspace of the members tests these crates, which saves a second build of openraft.
 WITHOUT_OPENRAFT = ("--exclude=hawser-openraft", "--exclude=hawser-example-store")
 
 

@@ -1,4 +1,4 @@
-"""Runs the tests of hawser-openraft with the alpha of openraft 0.10, and with 0.9."""
+"""Runs the tests of hawser-openraft in its own workspace, and with openraft 0.9."""
 
 import os
 import shutil
@@ -29,9 +29,8 @@ class VersionsTest(unittest.TestCase):
             output = installed.run(["cargo", "test", *options], cwd=workspace, env=self.environment)
         self.assertRegex(output, r"test result: ok\. [1-9]")
 
-    def test_alpha(self) -> None:
-        self.expect_tests_to_pass("adapters/rust", "--locked", "--package=hawser-openraft",
-                                  "--features=alpha")
+    def test_own_workspace(self) -> None:
+        self.expect_tests_to_pass("adapters/rust", "--locked", "--package=hawser-openraft")
 
     def test_0_9(self) -> None:
         self.expect_tests_to_pass(VERSIONS, "--package=with-openraft-0-9")

@@ -1,3 +1,5 @@
 fn main() -> std::io::Result<()> {
-    tonic_prost_build::configure().bytes(".").compile_protos(&["raft.proto"], &["."])
+    tonic_prost_build::configure()
+        .bytes(".")
+        .compile_protos(&["raft.proto"], &["."])
 }

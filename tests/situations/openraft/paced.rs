@@ -4,7 +4,7 @@
 #[path = "../../../adapters/rust/hawser-openraft/src/pace.rs"]
 mod pace;
 
-use crate::grpc::{self, Rpc, Single, Streamed};
+use crate::grpc::{self, Rpc};
 use crate::store::Types;
 use futures::future::{BoxFuture, Future};
 use futures::stream::{poll_fn, BoxStream, Stream, StreamExt};
@@ -30,7 +30,10 @@ impl RaftNetworkFactory<Types> for Network {
     type Network = Client;
 
     async fn new_client(&mut self, target: u64, node: &BasicNode) -> Client {
-        Client { grpc: grpc::Network.new_client(target, node).await, is_paced: self.is_paced }
+        Client {
+            grpc: grpc::Network.new_client(target, node).await,
+            is_paced: self.is_paced,
+        }
     }
 }
 
@@ -68,7 +71,7 @@ impl RaftNetworkV2<Types> for Client {
         &mut self,
         rpc: AppendEntriesRequest<Types>,
         option: RPCOption,
-    ) -> Rpc<Single<Types>> {
+    ) -> Rpc<AppendResult<Types>> {
         RaftNetworkV2::append_entries(&mut self.grpc, rpc, option).await
     }
 
@@ -76,13 +79,16 @@ impl RaftNetworkV2<Types> for Client {
         &'s mut self,
         input: S,
         option: RPCOption,
-    ) -> BoxFuture<'s, Rpc<BoxStream<'s, Rpc<Streamed<Types>>>>> {
+    ) -> BoxFuture<'s, Rpc<BoxStream<'s, Rpc<AppendResult<Types>>>>> {
         if !self.is_paced {
             return RaftNetworkV2::stream_append(&mut self.grpc, input, option);
         }
         let open = Arc::new(Open::default());
-        let results =
-            RaftNetworkV2::stream_append(&mut self.grpc, paced(input.boxed(), open.clone()), option);
+        let results = RaftNetworkV2::stream_append(
+            &mut self.grpc,
+            paced(input.boxed(), open.clone()),
+            option,
+        );
         let count = move |_: &_| {
             open.count.fetch_sub(1, SeqCst);
             open.sender.wake();
@@ -90,11 +96,19 @@ impl RaftNetworkV2<Types> for Client {
         Box::pin(async { Ok(results.await?.inspect(count).boxed()) })
     }
 
-    async fn vote(&mut self, vote: VoteRequest<Types>, option: RPCOption) -> Rpc<VoteResponse<Types>> {
+    async fn vote(
+        &mut self,
+        vote: VoteRequest<Types>,
+        option: RPCOption,
+    ) -> Rpc<VoteResponse<Types>> {
         RaftNetworkV2::vote(&mut self.grpc, vote, option).await
     }
 
-    async fn pre_vote(&mut self, vote: VoteRequest<Types>, option: RPCOption) -> Rpc<VoteResponse<Types>> {
+    async fn pre_vote(
+        &mut self,
+        vote: VoteRequest<Types>,
+        option: RPCOption,
+    ) -> Rpc<VoteResponse<Types>> {
         RaftNetworkV2::pre_vote(&mut self.grpc, vote, option).await
     }
 

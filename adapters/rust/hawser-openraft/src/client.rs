@@ -2,8 +2,6 @@
 
 use crate::encoding::{self, encode};
 use crate::endpoint::{Endpoint, HELLO};
-use crate::entry_check::EntryCheck;
-use crate::inbox::Accepts;
 use crate::limits::PATIENCE;
 use crate::outlet::Outlet;
 use crate::peer::{AddressUse, Peer};
@@ -24,7 +22,6 @@ pub struct Client<C, D> {
     pub(crate) _address: Option<AddressUse>,
     pub(crate) shared: Arc<Shared>,
     pub(crate) group: u64,
-    pub(crate) check: EntryCheck,
     #[cfg(not(feature = "v0_9"))]
     pub(crate) stalls: Arc<crate::stalls::Stalls>,
     /// `Append`, or `Heartbeat` in the clients that openraft uses only for heartbeats.
@@ -76,24 +73,17 @@ impl<C: RaftTypeConfig, D> Client<C, D> {
         Box::pin(async { decode::<C, R>(call.map_err(|error| Unreachable::new(&error))?.await) })
     }
 
-    /// Waits for the connection, and returns how the node accepts appends.
-    async fn say_hello(&self, option: &RPCOption) -> Rpc<C, Accepts> {
-        match self.peer.node.call(self.peer.id, HELLO, &[], Lane::Urgent, self.limit_of_append(option)).await
-        {
-            Ok(_) => Ok(Accepts::Messages),
-            Err(error) if error.status == Status::UnknownEndpoint => Ok(Accepts::Calls),
-            Err(error) => Err(rpc_error::<C>(error)),
-        }
-    }
-
-    /// Opens a stream that sends appends as messages if the node accepts that, and as calls otherwise.
+    /// Opens a stream of appends. Unlike a message, a call waits for the connection and for its admission, so
+    /// the first stream of a connection begins with one.
     pub(crate) async fn open_outlet(&self, option: &RPCOption) -> Rpc<C, Outlet> {
         let inbox = self.shared.inboxes.open(self.peer.id);
-        let accepts = match inbox.accepts() {
-            Some(known) => known,
-            None => self.say_hello(option).await.inspect(|accepts| inbox.set_accepts(*accepts))?,
-        };
-        Ok(Outlet::new(self.peer.clone(), self.group, self.shared.queue, self.check, inbox, accepts))
+        if !inbox.is_greeted() {
+            let hello =
+                self.peer.node.call(self.peer.id, HELLO, &[], Lane::Urgent, self.limit_of_append(option));
+            hello.await.map_err(rpc_error::<C>)?;
+            inbox.set_greeted();
+        }
+        Ok(Outlet::new(self.peer.clone(), self.group, self.shared.queue, inbox))
     }
 
     /// Sends a snapshot when it has its turn.
@@ -103,7 +93,6 @@ impl<C: RaftTypeConfig, D> Client<C, D> {
         meta: SnapshotMetaOf<C>,
         data: impl AsyncRead + Unpin + Send + 'static,
     ) -> Rpc<C, SnapshotResponseOf<C>> {
-        self.check.snapshot(&meta).map_err(|error| Unreachable::new(&error))?;
         let mut request = encode(&(vote, meta)).map_err(|error| Unreachable::new(&error))?;
         let name = Endpoint::Install.address(self.group, &mut request);
         let turn = self.peer.snapshots.turn().await;

@@ -1,91 +1,132 @@
-//! Encodes requests and responses as MessagePack.
+//! Encodes entries, requests and responses.
 //!
-//! Structs are written as maps with the names of their fields, because in an array a field that serde
-//! skips shifts the others. Maps and arrays are both read, because a cluster can have members that write
-//! arrays. Those members read maps, too.
+//! The *plain form* is MessagePack in which structs are maps with the names of their fields. A value that would not
+//! survive it gets the *exact form*. That form begins with the byte 0xc1, which MessagePack never uses, so a member
+//! that knows only the plain form refuses it. The rest differs from the plain form in three ways:
+//!
+//! - 0xc1 precedes the content of a `Some` that would otherwise be read as `None`.
+//! - A unit struct is nil, and not an empty array.
+//! - Types such as `IpAddr` have their human-readable form, which serde expects in flattened fields and tagged enums.
+//!
+//! Only decoding shows what a value needs. For example, a field with `deserialize_with` often reads nil as
+//! `Some(None)`, and would fail at a mark. So the sender decodes each value that has doubtful parts, and compares
+//! the counts of those parts. Other values are written once, and not decoded.
 
-use serde::{de::DeserializeOwned, Serialize};
-use std::io::{self, Write};
+mod census;
+mod reader;
+#[cfg(test)]
+mod tests;
+mod writer;
+
+use crate::logging::{warn, Occurrences};
+use census::Census;
+use reader::Reader;
+use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::io;
 use std::panic::{catch_unwind, AssertUnwindSafe};
+use writer::Form;
 
 /// The largest encoding. rmp_serde would cut a greater length to 32 bits.
 const ENCODED_BYTES_MAX: usize = u32::MAX as usize;
+/// The first byte of the exact form.
+const EXACT: u8 = 0xc1;
 
-/// Refuses bytes beyond a limit, before they are copied.
-struct Limited<'a> {
-    bytes: &'a mut Vec<u8>,
-    bytes_max: usize,
-    exceeded: bool,
-}
-
-impl Write for Limited<'_> {
-    #[inline]
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.write_all(bytes).map(|()| bytes.len())
-    }
-
-    #[inline]
-    fn write_all(&mut self, bytes: &[u8]) -> io::Result<()> {
-        if self.bytes.len() + bytes.len() > self.bytes_max {
-            self.exceeded = true;
-            return Err(io::ErrorKind::InvalidInput.into());
-        }
-        self.bytes.extend_from_slice(bytes);
-        Ok(())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
-}
+/// A type that can be sent.
+pub(crate) trait Value: Serialize + DeserializeOwned {}
+impl<T: Serialize + DeserializeOwned> Value for T {}
 
 /// Appends a value to `bytes`. Returns false if they would exceed `bytes_max`.
-fn write_within(bytes: &mut Vec<u8>, value: &impl Serialize, bytes_max: usize) -> io::Result<bool> {
-    let mut limited = Limited { bytes, bytes_max: bytes_max.min(ENCODED_BYTES_MAX), exceeded: false };
-    match rmp_serde::encode::write_named(&mut limited, value) {
-        Ok(()) => Ok(true),
-        Err(_) if limited.exceeded => Ok(false),
-        Err(error) => Err(io::Error::other(format!("a value cannot be encoded: {error}"))),
+fn write_within<T: Value>(bytes: &mut Vec<u8>, value: &T, bytes_max: usize) -> io::Result<bool> {
+    let (start, bytes_max) = (bytes.len(), bytes_max.min(ENCODED_BYTES_MAX));
+    let Some(sent) = writer::write(bytes, value, bytes_max, Form::Plain).map_err(refuse)? else {
+        return Ok(false);
+    };
+    let arrived = || census_of(&decode_first::<T>(&bytes[start..]).ok()?, Form::Plain);
+    if sent.is_empty() || arrived().as_ref() == Some(&sent) {
+        return Ok(true);
     }
+    bytes.truncate(start);
+    write_exact(bytes, value, bytes_max)
+}
+
+/// Appends the exact form like [`write_within`]. Each round marks the sites that have lost a `Some` in the last one.
+#[cold]
+fn write_exact<T: Value>(bytes: &mut Vec<u8>, value: &T, bytes_max: usize) -> io::Result<bool> {
+    bytes.push(EXACT);
+    let (start, mut marked) = (bytes.len(), BTreeSet::new());
+    loop {
+        let form = Form::Exact(&marked);
+        let Some(sent) = writer::write(bytes, value, bytes_max, form).map_err(refuse)? else {
+            return Ok(false);
+        };
+        let mut reader = Reader::new(&bytes[start..]);
+        let decoded = guarded(|| T::deserialize(&mut reader));
+        let arrived = decoded.as_ref().ok().and_then(|decoded| census_of(decoded, form)).unwrap_or_default();
+        let lost = BTreeSet::from_iter(sent.lost_in(&arrived));
+        if lost.is_subset(&marked) {
+            decoded.map_err(refuse)?;
+            // A field with `skip_deserializing` is lost on purpose.
+            if arrived != sent && !reader.has_ignored {
+                return Err(refuse("its Deserialize returns a different value"));
+            }
+            return Ok(true);
+        }
+        marked.extend(lost);
+        bytes.truncate(start);
+    }
+}
+
+/// Returns None if the value cannot be encoded.
+fn census_of(value: &impl Serialize, form: Form) -> Option<Census> {
+    writer::write(&mut Vec::new(), value, ENCODED_BYTES_MAX, form).ok()?
+}
+
+/// Returns the error for a value that cannot be sent. Also logs it, because replication stops before such an entry.
+fn refuse(reason: impl std::fmt::Display) -> io::Error {
+    static REFUSALS: Occurrences = Occurrences::new();
+    let text = format!("a value cannot be encoded: {reason}");
+    if REFUSALS.count(&text) {
+        warn(&format!("{text}; see \"Encoding\" in docs/openraft.md"));
+    }
+    io::Error::other(text)
 }
 
 /// Appends a value to `bytes`.
-pub(crate) fn write(bytes: &mut Vec<u8>, value: &impl Serialize) -> io::Result<()> {
+pub(crate) fn write(bytes: &mut Vec<u8>, value: &impl Value) -> io::Result<()> {
     if !write_within(bytes, value, ENCODED_BYTES_MAX)? {
         return Err(io::Error::other("a value is too large: MessagePack holds less than 4 GiB"));
     }
     Ok(())
 }
 
-/// Takes a value from the beginning of `bytes`.
-pub(crate) fn read<T: DeserializeOwned>(bytes: &mut &[u8]) -> io::Result<T> {
-    guarded(|| rmp_serde::from_read(bytes))
-}
-
-/// Decodes the value at the beginning of `bytes`. Unlike `read`, it does not copy strings into a buffer first.
-pub(crate) fn decode_first<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
-    guarded(|| rmp_serde::from_slice(bytes))
-}
-
-/// Runs `decode`. A panic in a `Deserialize` of the application must not stop the node.
-fn guarded<T>(decode: impl FnOnce() -> Result<T, rmp_serde::decode::Error>) -> io::Result<T> {
-    match catch_unwind(AssertUnwindSafe(decode)) {
-        Ok(Ok(value)) => Ok(value),
-        Ok(Err(error)) => Err(io::Error::other(format!("a value cannot be decoded: {error}"))),
-        Err(_) => Err(io::Error::other("a value cannot be decoded: its Deserialize has panicked")),
-    }
-}
-
-pub(crate) fn encode(value: &impl Serialize) -> io::Result<Vec<u8>> {
+pub(crate) fn encode(value: &impl Value) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::with_capacity(256);
     write(&mut bytes, value)?;
     Ok(bytes)
 }
 
 /// Returns the encoded value, or None if it has more than `bytes_max` bytes.
-pub(crate) fn encode_within(value: &impl Serialize, bytes_max: usize) -> io::Result<Option<Vec<u8>>> {
+pub(crate) fn encode_within(value: &impl Value, bytes_max: usize) -> io::Result<Option<Vec<u8>>> {
     let mut bytes = Vec::with_capacity(256);
     Ok(write_within(&mut bytes, value, bytes_max)?.then_some(bytes))
+}
+
+/// Decodes the value at the beginning of `bytes`.
+pub(crate) fn decode_first<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
+    guarded(|| match bytes {
+        [EXACT, rest @ ..] => T::deserialize(&mut Reader::new(rest)),
+        plain => rmp_serde::from_slice(plain),
+    })
+}
+
+/// Takes a value from the beginning of `bytes`.
+pub(crate) fn read<T: DeserializeOwned>(bytes: &mut &[u8]) -> io::Result<T> {
+    // rmp_serde either lends strings to a type or reports where it has stopped, and some types must borrow.
+    let mut reader = Reader::new(bytes.strip_prefix(&[EXACT]).unwrap_or(bytes));
+    guarded(|| IgnoredAny::deserialize(&mut reader))?;
+    decode_first(std::mem::replace(bytes, reader.rest))
 }
 
 /// Decodes a value that has all of `bytes`.
@@ -97,67 +138,20 @@ pub(crate) fn decode<T: DeserializeOwned>(mut bytes: &[u8]) -> io::Result<T> {
     Ok(value)
 }
 
+/// Runs `decode`. A panic in a `Deserialize` of the application must not stop the node.
+fn guarded<T>(decode: impl FnOnce() -> Result<T, rmp_serde::decode::Error>) -> io::Result<T> {
+    let reason = match catch_unwind(AssertUnwindSafe(decode)) {
+        Ok(Ok(value)) => return Ok(value),
+        // The error can quote a string of the peer.
+        Ok(Err(error)) => hawser::__clean_text(&error.to_string()),
+        Err(_) => "its Deserialize has panicked".into(),
+    };
+    Err(io::Error::other(format!("a value cannot be decoded: {reason}")))
+}
+
 /// Converts between `u64` and the types of terms and node ids, which have only serde's traits for that.
 pub(crate) fn convert<T: DeserializeOwned>(number: &impl Serialize) -> Option<T> {
     let mut bytes = [0; 16];
     rmp_serde::encode::write(&mut &mut bytes[..], number).ok()?;
     decode_first(&bytes).ok()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use serde::{Deserialize, Deserializer};
-    use std::net::Ipv4Addr;
-
-    fn sent_as<T: DeserializeOwned>(value: impl Serialize) -> io::Result<T> {
-        decode(&encode(&value)?)
-    }
-
-    #[derive(Debug, PartialEq, Serialize, Deserialize)]
-    struct Before {
-        name: String,
-    }
-
-    #[derive(Debug, PartialEq, Serialize, Deserialize)]
-    struct After {
-        owner: Option<String>,
-        name: String,
-    }
-
-    #[test]
-    fn added_field_shifts_no_other() {
-        let before = || Before { name: "orders".into() };
-        let after = |owner| After { owner, name: "orders".into() };
-        assert_eq!(sent_as::<After>(before()).unwrap(), after(None));
-        assert_eq!(sent_as::<Before>(after(Some("owner".into()))).unwrap(), before());
-    }
-
-    /// docs/openraft.md lists these limits.
-    #[test]
-    fn values_that_message_pack_cannot_express_change_or_fail() {
-        #[derive(Debug, Serialize, Deserialize)]
-        #[serde(tag = "type")]
-        enum Tagged {
-            Address { value: Ipv4Addr },
-            Number { value: u128 },
-        }
-        assert_eq!(sent_as::<Option<Option<u8>>>(Some(None::<u8>)).unwrap(), None);
-        assert_eq!(sent_as::<Option<()>>(Some(())).unwrap(), None);
-        assert_eq!(sent_as::<Ipv4Addr>(Ipv4Addr::LOCALHOST).unwrap(), Ipv4Addr::LOCALHOST);
-        assert!(sent_as::<Tagged>(Tagged::Address { value: Ipv4Addr::LOCALHOST }).is_err());
-        assert!(sent_as::<Tagged>(Tagged::Number { value: 1 }).is_err());
-        assert!(sent_as::<u32>(1u64 << 32).is_err());
-    }
-
-    #[test]
-    fn panic_in_deserialize_is_error() {
-        struct Panics;
-        impl<'de> Deserialize<'de> for Panics {
-            fn deserialize<D: Deserializer<'de>>(_: D) -> Result<Self, D::Error> {
-                panic!("a bug in the application");
-            }
-        }
-        assert!(sent_as::<Panics>(()).is_err());
-    }
 }

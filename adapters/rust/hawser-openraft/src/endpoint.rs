@@ -1,13 +1,13 @@
 //! The endpoints at which the Rafts of a node are called.
 //!
-//! Group 0 has short names, which members without groups know as well. The requests of the other groups
-//! go to names with a prefix, and end with the number of their group.
+//! Group 0 has short names. The requests of the other groups go to names with a prefix, and end with the number
+//! of their group.
 
 use hawser::Request;
 
-/// Finds out whether a node accepts appends as messages. A node that does not has no such endpoint.
+/// Has an empty response, which shows that the node is connected and has admitted the caller.
 pub(crate) const HELLO: &str = "openraft.hello";
-/// Finds out whether a node accepts [`LARGE_ENTRY`] for a group. The request is the number of the group.
+/// A leader of 0.3.5 sends no [`LARGE_ENTRY`] without a response to this call. The request is the number of the group.
 pub(crate) const LARGE_ASK: &str = "openraft.large.ask";
 /// Takes an entry above `message_bytes_max` as content. The request is the number of the group.
 pub(crate) const LARGE_ENTRY: &str = "openraft.large";

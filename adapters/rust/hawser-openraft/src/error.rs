@@ -3,13 +3,13 @@
 use openraft::AnyError;
 use std::fmt;
 
-/// Explains why a Raft cannot be started or served.
+/// Explains why a Raft cannot be started.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ServeError {
     /// With `fast_election`, the lease, which is `election_timeout_max`, is too long for `peer_suspect_ms`.
     LeaseTooLong(hawser::Error),
-    /// With `fast_election`, `enable_pre_vote` is not `Some(true)`.
+    /// With `fast_election`, `enable_pre_vote` is `Some(false)`.
     NoPreVote,
     /// With `fast_election`, the version of openraft is 0.9.
     UnsupportedVersion,

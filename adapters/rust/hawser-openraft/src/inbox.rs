@@ -6,13 +6,6 @@ use std::hash::{BuildHasher, RandomState};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll, Waker};
 
-/// How a node accepts appends.
-#[derive(Clone, Copy)]
-pub(crate) enum Accepts {
-    Messages,
-    Calls,
-}
-
 /// The inboxes of all streams of appends that a node sends.
 #[derive(Clone)]
 pub(crate) struct Inboxes(Arc<Mutex<State>>);
@@ -23,8 +16,8 @@ struct State {
     /// The streams to each node that no loss has ended. A node reports a loss for each group, so one report
     /// must not visit the streams that an earlier one has ended.
     intact: HashMap<u64, HashSet<u64>>,
-    /// Known only while the connection to a node lasts, because the node can restart with another version.
-    accepts: HashMap<u64, Accepts>,
+    /// The nodes that have responded to a greeting since their last loss.
+    greeted: HashSet<u64>,
 }
 
 /// What a stream has not read yet.
@@ -54,7 +47,7 @@ impl Inboxes {
         // A leader can restart and keep its term. Responses to its earlier process must find no stream.
         let last_stream = RandomState::new().hash_one(()) >> 2;
         let state =
-            State { last_stream, streams: HashMap::new(), intact: HashMap::new(), accepts: HashMap::new() };
+            State { last_stream, streams: HashMap::new(), intact: HashMap::new(), greeted: HashSet::new() };
         Inboxes(Arc::new(Mutex::new(state)))
     }
 
@@ -84,7 +77,7 @@ impl Inboxes {
     /// Ends the streams to a node.
     pub(crate) fn lose(&self, node: u64) {
         let mut state = self.lock();
-        state.accepts.remove(&node);
+        state.greeted.remove(&node);
         let Some(lost) = state.intact.remove(&node) else { return };
         let end = |stream| state.streams.get_mut(&stream)?.add(Outcome::Lost);
         let wakers = Vec::from_iter(lost.into_iter().filter_map(end));
@@ -107,16 +100,15 @@ pub(crate) struct Inbox {
 }
 
 impl Inbox {
-    /// Returns how the node accepts appends, or None if it must be asked.
-    pub(crate) fn accepts(&self) -> Option<Accepts> {
-        self.all.lock().accepts.get(&self.node).copied()
+    pub(crate) fn is_greeted(&self) -> bool {
+        self.all.lock().greeted.contains(&self.node)
     }
 
-    /// Remembers what the node has responded, unless the connection was lost since the inbox was opened.
-    pub(crate) fn set_accepts(&self, accepts: Accepts) {
+    /// Remembers that the node has responded, unless the connection was lost since the inbox was opened.
+    pub(crate) fn set_greeted(&self) {
         let mut state = self.all.lock();
         if state.streams[&self.stream].end.is_none() {
-            state.accepts.insert(self.node, accepts);
+            state.greeted.insert(self.node);
         }
     }
 

@@ -2,9 +2,7 @@
 //!
 //! The content is an append with that one entry, encoded like the request of a call of `append`.
 
-use crate::compat_large_entries::REFUSAL_PAUSE;
 use crate::endpoint::LARGE_ENTRY;
-use crate::entry_check::EntryCheck;
 use crate::limits::PART_BYTES;
 use crate::memory::{Charge, NO_MEMORY};
 use crate::message::Outcome;
@@ -30,12 +28,7 @@ pub(crate) struct LargeEntry {
 
 impl LargeEntry {
     /// Removes the first entry from `append`.
-    pub(crate) fn take<C: RaftTypeConfig>(
-        append: &mut Append<C>,
-        peer: Arc<Peer>,
-        group: u64,
-        check: EntryCheck,
-    ) -> Self {
+    pub(crate) fn take<C: RaftTypeConfig>(append: &mut Append<C>, peer: Arc<Peer>, group: u64) -> Self {
         let entry = append.entries.remove(0);
         let part = Append::<C> {
             vote: append.vote.clone(),
@@ -46,7 +39,7 @@ impl LargeEntry {
         let reads = Arc::new(AtomicU64::new(0));
         let counted = reads.clone();
         let outcome = async move {
-            let outcome = send(part, &peer, group, check, &counted).await;
+            let outcome = send(part, &peer, group, &counted).await;
             outcome.unwrap_or_else(|error| Outcome::Failed(error.to_string()))
         };
         LargeEntry { outcome: outcome.boxed(), reads, seen_reads: 0 }
@@ -67,18 +60,11 @@ async fn send<C: RaftTypeConfig>(
     mut part: Append<C>,
     peer: &Peer,
     group: u64,
-    check: EntryCheck,
     reads: &AtomicU64,
 ) -> io::Result<Outcome> {
     let group = group.to_le_bytes();
-    let index = log_id_of::<C>(&part.entries[0]).index;
-    if let Some(text) = peer.large_entry_check.ask(&peer.node, peer.id, &group, index).await? {
-        drop(part);
-        tokio::time::sleep(REFUSAL_PAUSE).await;
-        return Ok(Outcome::Failed(text));
-    }
     let turn = peer.large_entries.turn().await;
-    let content = spawn_blocking(move || take_part(&mut part, usize::MAX, check)).await??;
+    let content = spawn_blocking(move || take_part(&mut part, usize::MAX)).await??;
     Ok(Outcome::of_call::<C>(
         turn.call(&peer.node, peer.id, LARGE_ENTRY, &group, Cursor::new(content), reads).await,
     ))

@@ -7,17 +7,14 @@
 //! |---|---|
 //! | 0.10 | the default |
 //! | 0.9 | `v0_9`, without the default |
-//! | 0.10.0-alpha.37 | `alpha`, which is deprecated |
 
-// With the feature `alpha`, some results need no conversion.
-#![cfg_attr(feature = "alpha", allow(clippy::needless_question_mark, clippy::useless_conversion))]
 // Some shared modules also have what a stream of appends needs, which openraft 0.9 lacks.
 #![cfg_attr(feature = "v0_9", allow(dead_code))]
 // These macros block or panic if their file does not accept a line.
 #![deny(clippy::print_stderr, clippy::print_stdout)]
 
 #[cfg(not(any(feature = "v0_9", feature = "v0_10")))]
-compile_error!("choose the version of openraft with the feature v0_10, v0_9 or alpha");
+compile_error!("choose the version of openraft with the feature v0_10 or v0_9");
 
 #[cfg(feature = "v0_9")]
 extern crate openraft_0_9 as openraft;
@@ -25,16 +22,10 @@ extern crate openraft_0_9 as openraft;
 mod addresses;
 mod backlog;
 mod client;
-mod compat_calls;
-mod compat_field_names;
-mod compat_large_entries;
-mod compat_limits;
 mod encoding;
 mod endpoint;
-mod entry_check;
 mod error;
 mod follower;
-mod handles;
 mod inbox;
 mod large_entry;
 mod limits;

@@ -12,7 +12,7 @@ pub(crate) const PART_BYTES: usize = 1 << 20;
 pub(crate) const PART_ENTRIES_MAX: usize = 4096;
 
 /// Returns None if the option is not set.
-pub(crate) fn number_of(options: &Options, name: &str) -> Option<usize> {
+fn number_of(options: &Options, name: &str) -> Option<usize> {
     options.get(name)?.parse().ok()
 }
 

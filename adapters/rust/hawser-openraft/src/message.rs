@@ -13,7 +13,6 @@
 //! does not depend on earlier ones, so the loss of one cannot change the meaning of another.
 
 use crate::encoding::{decode, decode_first, encode_within};
-use crate::entry_check::EntryCheck;
 use crate::limits::PART_ENTRIES_MAX;
 use crate::memory::{ENTRY_BYTES, NO_MEMORY};
 use crate::part::{encode_header, remove_entries};
@@ -51,7 +50,6 @@ pub(crate) fn take_message<C: RaftTypeConfig>(
     append: &mut Append<C>,
     part_bytes: usize,
     payload_bytes_max: impl Fn(usize) -> Option<usize>,
-    check: EntryCheck,
 ) -> io::Result<Option<Message>> {
     let term = term_of::<C>(&append.vote);
     let mut message = Message {
@@ -85,7 +83,6 @@ pub(crate) fn take_message<C: RaftTypeConfig>(
             break;
         };
         bytes += data.len();
-        check.entry::<C>(entry, &data)?;
         message.entries.push(Entry { term, index: log_id_of::<C>(entry).index + 1, kind: 0, data });
         if bytes + count * ENTRY_BYTES >= part_bytes {
             break;
@@ -132,7 +129,6 @@ pub(crate) enum Outcome {
 const REFUSED: u64 = 1;
 const FAILED: u64 = 2;
 const LOST: u64 = 3;
-/// A leader that does not know this value reads it as `FAILED`.
 const FULL: u64 = 4;
 
 impl Outcome {
@@ -155,7 +151,7 @@ impl Outcome {
             (true, REFUSED) => Outcome::Refused(message.context.to_vec()),
             (true, LOST) => Outcome::Lost,
             (true, FULL) => Outcome::Full,
-            (true, _) => Outcome::Failed(String::from_utf8_lossy(message.context).into_owned()),
+            (true, _) => Outcome::Failed(hawser::__clean_text(&String::from_utf8_lossy(message.context))),
         }
     }
 }

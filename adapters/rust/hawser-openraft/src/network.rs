@@ -1,11 +1,7 @@
 //! The network that a program gives to openraft.
 
 use crate::client::Client;
-use crate::compat_field_names::NameCheck;
-use crate::compat_limits::encode_limits;
 use crate::endpoint::Endpoint;
-use crate::entry_check::EntryCheck;
-use crate::handles::{end_unused_rafts, NetworkHandle};
 use crate::inbox::Inboxes;
 use crate::limits::QueueLimits;
 use crate::logging::{warn, DefaultHandler};
@@ -22,7 +18,7 @@ use hawser::{Error, Handler, Node, Options, Sender};
 use std::collections::hash_map::Entry;
 use std::collections::HashSet;
 use std::marker::PhantomData;
-use std::sync::{Arc, Mutex, Once};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 /// The options that differ from Hawser's defaults, unless the program sets them.
@@ -38,7 +34,7 @@ const DEFAULTS: [(&str, &str); 3] = [
 ///
 /// Entries travel as MsgApp, so the codec and compression apply to them, and the status shows how far each
 /// follower is behind. Heartbeats and votes overtake them: they wait about 1 ms on a full link, and up to about
-/// 20 ms on a slow or long one. Before 0.10.2, openraft responds to a heartbeat only after its log has stored the
+/// 20 ms on a slow or long one. openraft 0.9 responds to a heartbeat only after its log has stored the
 /// entries that it got before, which can be 16 MiB. To keep `ReadIndex` and lease reads safe, the network can delay
 /// the last write of a burst by one round trip.
 ///
@@ -50,9 +46,8 @@ const DEFAULTS: [(&str, &str); 3] = [
 /// Each voter stays connected with all members. Former members become idle, because the default of `peer_idle_ms`
 /// is 5000 here. Peers for which the program calls [`Node::set_peer`] stay.
 ///
-/// [`Network::shutdown`] ends the Rafts and the node. The node also ends within a second after the program has shut
-/// down all its Rafts, and dropped all its networks. With the feature `alpha` and openraft's `TokioRuntime`,
-/// it is enough to drop the Rafts.
+/// [`Network::shutdown`] ends the Rafts and the node. The node also ends after the program has shut down all its Rafts,
+/// and dropped all its networks.
 ///
 /// # Memory
 ///
@@ -89,15 +84,22 @@ pub struct Network<D> {
     node: Node,
     shared: Arc<Shared>,
     peers: Arc<Peers>,
-    handle: Arc<NetworkHandle>,
-    /// Starts the task that counts the handles.
-    counting: Arc<Once>,
+    serving: Arc<Serving>,
     /// The groups whose Raft has made a client, and is not known to have ended. None without `fast_election`.
     may_lead: Option<Arc<Mutex<HashSet<u64>>>>,
     pub(crate) group: u64,
-    check: EntryCheck,
-    requires_names: bool,
     snapshots: PhantomData<fn(D)>,
+}
+
+/// Forgets the Rafts of a node when its last network is dropped, because they could keep the node running. Each
+/// Raft has a network until it ends, so none of them runs then.
+struct Serving(Arc<Shared>);
+
+impl Drop for Serving {
+    fn drop(&mut self) {
+        let servers = self.0.servers.lock().map(|mut servers| std::mem::take(&mut *servers)).ok();
+        drop(servers); // After the lock is released.
+    }
 }
 
 impl<D> Clone for Network<D> {
@@ -124,49 +126,19 @@ impl<D> Network<D> {
             node: self.node.clone(),
             shared: self.shared.clone(),
             peers: self.peers.clone(),
-            handle: self.handle.clone(),
-            counting: self.counting.clone(),
+            serving: self.serving.clone(),
             may_lead: self.may_lead.clone(),
             group,
-            check: self.check,
-            requires_names: self.requires_names,
             snapshots: PhantomData,
         }
-    }
-
-    /// Sets whether a leader checks that entries and the metadata of snapshots survive their encoding.
-    /// A value that would arrive changed is not sent: the log names it, and replication stops in front of it.
-    /// Call this function before the network is cloned or used.
-    ///
-    /// The check decodes the value, and compares the encodings and the `Debug` output of both. The order in
-    /// maps and sets does not count. It is exact only for types without skipped, flattened or renamed fields:
-    /// a field with `#[serde(skip)]` can fail it, and a change inside the others can go unnoticed.
-    ///
-    /// The leader cannot check against another version of your types. A follower ignores a field that it does not
-    /// know, unless the type has `deny_unknown_fields`. If a follower cannot decode an entry, the append fails with
-    /// the reason, and the leader tries again.
-    ///
-    /// By default, builds with debug assertions make the check, but only log a failure, and compare no output
-    /// above 16 KiB.
-    #[must_use]
-    pub fn check_entries(self, is_on: bool) -> Self {
-        Network { check: EntryCheck::new(is_on), ..self }
-    }
-
-    /// Sets whether a follower refuses the entries and snapshots of a leader that sends no names of fields,
-    /// in which a skipped field shifts the others (docs/upgrades.md). By default, it accepts them and logs a
-    /// warning. Call this function before the network is cloned or used.
-    #[must_use]
-    pub fn require_field_names(self, requires_names: bool) -> Self {
-        Network { requires_names, ..self }
     }
 }
 
 impl<D: AnySnapshot> Network<D> {
     /// Creates a node, which starts to listen. Requests fail until [`Network::start_raft`] is called.
     ///
-    /// Without the option `listen_address`, the node listens at a random port of loopback, and logs a warning if
-    /// the membership has an address for it.
+    /// Without a dialer and the option `listen_address`, the node listens at a random port of loopback, and logs a
+    /// warning if the membership has an address for it.
     ///
     /// With [`Options::dialer`], the program dials all addresses in the membership. Pass the connections that it
     /// accepts to [`Node::accept`] of [`Network::node`]. A member can make requests only after such a connection.
@@ -208,26 +180,21 @@ impl<D: AnySnapshot> Network<D> {
             servers: Default::default(),
             inboxes: Inboxes::new(),
             queue: QueueLimits::of(&options),
-            hello: encode_limits(&options),
             sender: Default::default(),
             snapshot_directory: options.get("snapshot_directory").unwrap_or_default().into(),
         });
         let node = Node::new(&options, Router::new(shared.clone(), handler))?;
         shared.sender.get_or_init(|| node.sender());
         let may_lead = node.check_fast_election(Duration::ZERO)?.then(Arc::default);
-        let check = EntryCheck::default();
         Ok(Network {
             // The node has accepted this option.
             id: options.get("node_id").and_then(|id| id.parse().ok()).unwrap_or_default(),
             peers: Arc::new(Peers::new(node.clone(), &options)),
-            handle: Arc::new(NetworkHandle),
-            counting: Arc::new(Once::new()),
+            serving: Arc::new(Serving(shared.clone())),
             node,
             shared,
             may_lead,
             group: 0,
-            check,
-            requires_names: false,
             snapshots: PhantomData,
         })
     }
@@ -254,15 +221,8 @@ impl<D: AnySnapshot> Network<D> {
         let sender = self.node.sender();
         let members = Members::new(self.group, sender.clone(), Arc::downgrade(&self.peers));
         let membership = Membership { _watcher: watch(&raft, members.clone()), members };
-        let (directory, names) =
-            (self.shared.snapshot_directory.clone(), NameCheck::new(self.requires_names));
-        let mut server = Server::new(raft, self.group, sender, directory, names, membership);
-        // The caller has one network. If there is no other one, the Raft has none.
-        server.had_network = Arc::strong_count(&self.handle) > 1;
-        place.insert(Arc::new(server));
-        self.counting.call_once(|| {
-            tokio::spawn(end_unused_rafts(Arc::downgrade(&self.shared), Arc::downgrade(&self.handle)));
-        });
+        let directory = self.shared.snapshot_directory.clone();
+        place.insert(Arc::new(Server::new(raft, self.group, sender, directory, membership)));
         true
     }
 
@@ -323,7 +283,6 @@ impl<D: AnySnapshot> Network<D> {
             peer,
             shared: self.shared.clone(),
             group: self.group,
-            check: self.check,
             types: PhantomData,
         }
     }

@@ -1,7 +1,6 @@
 //! Encodes the first entries of an append as the request or the content of a call.
 
 use crate::encoding::{encode, read, write};
-use crate::entry_check::EntryCheck;
 use crate::version::log_id_of;
 use openraft::raft::AppendEntriesRequest;
 use openraft::RaftTypeConfig;
@@ -9,7 +8,7 @@ use std::io;
 
 /// Encodes the vote, the previous entry and the committed entry, with which each part of an append begins.
 pub(crate) fn encode_header<C: RaftTypeConfig>(append: &AppendEntriesRequest<C>) -> io::Result<Vec<u8>> {
-    encode(&(&append.vote, &append.prev_log_id, &append.leader_commit))
+    encode(&(append.vote.clone(), append.prev_log_id.clone(), append.leader_commit.clone()))
 }
 
 /// Encodes the header and the first entries of `append`, and removes these entries from it. Only the first
@@ -17,7 +16,6 @@ pub(crate) fn encode_header<C: RaftTypeConfig>(append: &AppendEntriesRequest<C>)
 pub(crate) fn take_part<C: RaftTypeConfig>(
     append: &mut AppendEntriesRequest<C>,
     bytes_max: usize,
-    check: EntryCheck,
 ) -> io::Result<Vec<u8>> {
     let mut part = encode_header(append)?;
     let mut taken = 0;
@@ -28,7 +26,6 @@ pub(crate) fn take_part<C: RaftTypeConfig>(
             part.truncate(before);
             break;
         }
-        check.entry::<C>(&append.entries[taken], &part[before..])?;
         taken += 1;
     }
     remove_entries(append, taken);

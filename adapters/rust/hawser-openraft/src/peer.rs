@@ -2,7 +2,6 @@
 
 use crate::addresses::Addresses;
 use crate::backlog::Backlogs;
-use crate::compat_large_entries::LargeEntryCheck;
 use crate::transfer::Transfers;
 use crate::window::Window;
 use hawser::{Node, Options};
@@ -20,7 +19,6 @@ pub(crate) struct Peer {
     pub(crate) snapshots: Transfers,
     /// Separate from `snapshots`, so that no write waits until a new node is filled.
     pub(crate) large_entries: Transfers,
-    pub(crate) large_entry_check: LargeEntryCheck,
 }
 
 impl Peer {
@@ -90,7 +88,6 @@ impl Peers {
             backlogs: Backlogs::default(),
             snapshots: Transfers::default(),
             large_entries: Transfers::default(),
-            large_entry_check: LargeEntryCheck::default(),
         });
         by_id.insert(id, Arc::downgrade(&peer));
         peer

@@ -1,8 +1,7 @@
 //! Keeps a voter out of elections while the lease of its leader may run.
 //!
 //! By confirming an append or a snapshot, a follower promises not to vote for one lease. openraft forgets that when
-//! the program triggers an election. Its alphas also forget it in a restart, and its releases if they have stored a
-//! vote of their own.
+//! the program triggers an election. It also forgets it in a restart, if it has stored a vote of its own.
 
 use crate::version::{node_of, term_of};
 use openraft::raft::VoteRequest;
@@ -11,8 +10,7 @@ use openraft::{type_config::alias::VoteOf, RaftTypeConfig};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-/// What a voter has promised. The default is for a Raft that keeps only openraft's own rules.
-#[derive(Default)]
+/// What a voter has promised.
 pub(crate) struct Promise {
     lease: Duration,
     /// The end of a promise that an earlier process of this node may have made.
@@ -92,9 +90,6 @@ impl Promise {
 }
 
 fn is_handover<C: RaftTypeConfig>(request: &VoteRequest<C>) -> bool {
-    #[cfg(feature = "alpha")]
-    return request.leadership_transfer;
-    #[cfg(not(feature = "alpha"))]
     request.leadership_transfer_from.is_some()
 }
 

@@ -19,14 +19,8 @@ pub(crate) type LogEnds = futures::stream::BoxStream<'static, u64>;
 
 /// The functions of a Raft that do not depend on its types, which can differ between the groups of a node.
 pub(crate) trait Control: Send + Sync {
-    /// Returns false if the Raft was shut down, has failed, or has panicked.
-    fn runs(&self) -> bool;
     /// Returns true if the Raft has reported its end.
     fn has_ended(&self) -> bool;
-    /// Returns true if the program is known to have no clone of the Raft.
-    fn is_last_handle(&self) -> bool {
-        false
-    }
     /// Hands over the leadership, at most for `patience`, and shuts Raft down.
     fn shutdown<'a>(&'a self, node: &'a Node, patience: Duration) -> BoxFuture<'a, Result<(), String>>;
     /// Returns a future that ends when Raft has read what is in its channel.

@@ -63,9 +63,9 @@ impl Replication {
     }
 
     /// Waits until the open part has an outcome, or the stream has ended.
-    pub(crate) fn poll<C: RaftTypeConfig>(&mut self, context: &mut Context) -> Poll<()> {
+    pub(crate) fn poll(&mut self, context: &mut Context) -> Poll<()> {
         while let Some(outlet) = &mut self.outlet {
-            let outcome = ready!(outlet.poll::<C>(context, usize::from(self.open.is_some())));
+            let outcome = ready!(outlet.poll(context, usize::from(self.open.is_some())));
             match (&outcome, &self.open) {
                 (Outcome::Stored(index), Some(part)) if *index == part.last => {}
                 (Outcome::Stored(_), _) => continue,

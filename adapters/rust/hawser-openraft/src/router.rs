@@ -16,8 +16,6 @@ pub(crate) struct Shared {
     pub(crate) servers: Mutex<HashMap<u64, Arc<dyn Serve>>>,
     pub(crate) inboxes: Inboxes,
     pub(crate) queue: QueueLimits,
-    /// The response to [`HELLO`].
-    pub(crate) hello: Vec<u8>,
     /// Set as soon as the node exists.
     pub(crate) sender: OnceLock<hawser::Sender>,
     pub(crate) snapshot_directory: PathBuf,
@@ -141,7 +139,7 @@ impl<H: Handler> Handler for Router<H> {
     fn call(&self, mut request: Request) {
         if request.endpoint == HELLO {
             return match self.shared.sender.get() {
-                Some(_) => request.respond(&self.shared.hello),
+                Some(_) => request.respond(&[]),
                 None => request.fail(Status::ServerError, "the node is starting"),
             };
         }
@@ -257,7 +255,6 @@ mod tests {
             servers: Mutex::default(),
             inboxes: Inboxes::new(),
             queue: QueueLimits { messages: usize::MAX, bytes: usize::MAX },
-            hello: Vec::new(),
             sender: follower.sender().into(),
             snapshot_directory: PathBuf::new(),
         };

@@ -1,6 +1,5 @@
 //! Passes the requests of other nodes to one Raft.
 
-use crate::compat_field_names::NameCheck;
 use crate::encoding::{decode, encode};
 use crate::endpoint::Endpoint;
 use crate::follower::{Follower, Reply};
@@ -47,8 +46,6 @@ pub(crate) trait Serve: Send + Sync {
     fn raft(&self) -> &dyn Control;
     /// Removes the members of the group from the node.
     fn leave(&self);
-    /// Returns true if the Raft runs, and was made with a network of this node.
-    fn has_network(&self) -> bool;
 }
 
 /// Keeps the members of a group at the node.
@@ -66,15 +63,12 @@ impl Drop for Membership {
 
 pub(crate) struct Server<R: Replica> {
     raft: R,
-    /// False if the Raft was made with a network of another kind or node.
-    pub(crate) had_network: bool,
     group: u64,
     sender: hawser::Sender,
     snapshot_directory: PathBuf,
     follower: Follower<R::Types>,
     /// True from the replacement of a heartbeat until Raft has read what was in its channel then.
     is_blocked: Arc<AtomicBool>,
-    names: NameCheck,
     /// The requests that wait for Raft, by node and endpoint.
     waiting: Mutex<HashMap<(u64, Endpoint), Vec<Waiting>>>,
     membership: Membership,
@@ -87,7 +81,7 @@ impl<R: Replica> Serve for Server<R> {
                 return request.fail(Status::ServerError, &text);
             }
             let (from, data) = (request.from, std::mem::take(&mut request.data));
-            let read = || self.read_part(from, &data);
+            let read = || decode_part(&data);
             return self.start_append(from, read, cost_of(data.len(), 0), Reply::Call(request));
         }
         // A replaced heartbeat stays in Raft's channel, so they would pile up there.
@@ -145,10 +139,6 @@ impl<R: Replica> Serve for Server<R> {
     fn leave(&self) {
         self.membership.members.close();
     }
-
-    fn has_network(&self) -> bool {
-        self.had_network && self.raft.runs()
-    }
 }
 
 impl<R: Replica> Server<R> {
@@ -157,23 +147,11 @@ impl<R: Replica> Server<R> {
         group: u64,
         sender: hawser::Sender,
         snapshot_directory: PathBuf,
-        names: NameCheck,
         membership: Membership,
     ) -> Self {
         let follower = Follower::new(sender.clone());
         let (waiting, is_blocked) = Default::default();
-        Server {
-            raft,
-            had_network: false,
-            group,
-            sender,
-            snapshot_directory,
-            follower,
-            is_blocked,
-            names,
-            waiting,
-            membership,
-        }
+        Server { raft, group, sender, snapshot_directory, follower, is_blocked, waiting, membership }
     }
 
     /// Registers a request, and returns a future that ends when later requests have replaced it.
@@ -244,34 +222,20 @@ impl<R: Replica> Server<R> {
     }
 
     /// Returns the append in the content of a call, and its memory.
-    async fn receive_large_entry(
-        self: &Arc<Self>,
-        request: &mut Request,
-    ) -> io::Result<(Append<R::Types>, Charge)> {
-        let (server, leader) = (self.clone(), request.from);
+    async fn receive_large_entry(&self, request: &mut Request) -> io::Result<(Append<R::Types>, Charge)> {
+        let leader = request.from;
         let charge = |bytes| {
             self.follower.check_room().ok()?;
             Charge::new(&self.sender, leader, self.group, bytes)
         };
         let (part, charge) = large_entry::receive(request.take_content()?, charge).await?;
-        Ok((tokio::task::spawn_blocking(move || server.read_part(leader, &part)).await??, charge))
-    }
-
-    /// Returns the append in a call of `leader`.
-    fn read_part(&self, leader: u64, part: &[u8]) -> io::Result<Append<R::Types>> {
-        let append: Append<R::Types> = decode_part(part)?;
-        if !append.entries.is_empty() {
-            self.names.check(leader, part, &append.vote)?;
-        }
-        Ok(append)
+        Ok((tokio::task::spawn_blocking(move || decode_part(&part)).await??, charge))
     }
 
     async fn handle(&self, endpoint: Endpoint, request: &mut Request) -> Handled<Vec<u8>> {
         let data = &request.data;
         Ok(match endpoint {
-            Endpoint::Append | Endpoint::Heartbeat => {
-                encode(&self.raft.append(self.read_part(request.from, data)?).await?)?
-            }
+            Endpoint::Append | Endpoint::Heartbeat => encode(&self.raft.append(decode_part(data)?).await?)?,
             Endpoint::Vote | Endpoint::PreVote | Endpoint::Transfer => {
                 self.raft.elect(endpoint, data).await?
             }
@@ -283,7 +247,6 @@ impl<R: Replica> Server<R> {
     /// Receives a snapshot, and returns Raft's response after the installation.
     async fn install(&self, request: &mut Request) -> Handled<Vec<u8>> {
         let (vote, meta): (VoteOf<R::Types>, SnapshotMetaOf<R::Types>) = decode(&request.data)?;
-        self.names.check(request.from, &request.data, &vote)?;
         let stored = Outcome::Stored(index_of::<R::Types>(&meta.last_log_id));
         let response = self.raft.install(vote.clone(), meta, request, &self.snapshot_directory).await?;
         if response.vote == vote {

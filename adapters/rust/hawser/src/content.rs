@@ -76,7 +76,6 @@ impl Core {
     }
 }
 
-#[allow(deprecated)] // Programs that read `file` must still find their content there.
 impl Request {
     /// Takes the content of a call of [`crate::Node::call_with_content`], whether it arrives as a stream or
     /// has gone through a file. Fails if there is none. Must be called inside a tokio runtime.

@@ -16,11 +16,7 @@ pub struct Request {
     pub endpoint: String,
     pub data: Vec<u8>,
     /// The content of the call, if it has gone through a file: see [`crate::Node::call_with_content`].
-    #[deprecated(
-        since = "0.3.0",
-        note = "use `take_content`, which also reads content that arrives as a stream"
-    )]
-    pub file: Option<File>,
+    pub(crate) file: Option<File>,
     /// The content of the call, if it arrives as a stream.
     pub(crate) socket: Option<UnixStream>,
     pub(crate) core: Arc<Core>,
@@ -28,7 +24,6 @@ pub struct Request {
 }
 
 impl Request {
-    #[allow(deprecated)] // Programs that read `file` must still find their content there.
     pub(crate) fn new(core: Arc<Core>, header: &ffi::CallHeader, endpoint: String, data: Vec<u8>) -> Self {
         Request { from: header.record.node, endpoint, data, file: None, socket: None, core, id: header.id }
     }

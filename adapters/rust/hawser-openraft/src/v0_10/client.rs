@@ -12,10 +12,6 @@ use crate::version::{AnySnapshot, Rpc};
 use futures::future::{ready, BoxFuture, Future};
 use futures::stream::{empty, once, BoxStream, Stream, StreamExt, TryStreamExt};
 use openraft::errors::{NetworkError, ReplicationClosed, StreamingError, Unreachable};
-#[cfg(feature = "alpha")]
-use openraft::raft::{AppendEntriesResponse as Single, StreamAppendResult as Streamed};
-#[cfg(not(feature = "alpha"))]
-use openraft::raft::{AppendResult as Single, AppendResult as Streamed};
 use openraft::{network::*, raft::*, type_config::alias::*};
 use openraft::{type_config::TypeConfigExt, AnyError};
 use std::io;
@@ -38,11 +34,7 @@ impl<C: RaftTypeConfig, D: AnySnapshot> Client<C, D> {
             Endpoint::Append => self.limit_of_append(option),
             _ => option.soft_ttl(),
         };
-        self.call(
-            self.appends,
-            take_part(&mut append, self.peer.call_bytes_max().min(PART_BYTES), self.check),
-            limit,
-        )
+        self.call(self.appends, take_part(&mut append, self.peer.call_bytes_max().min(PART_BYTES)), limit)
     }
 
     /// Sends a stream of appends.
@@ -86,19 +78,15 @@ impl<C: RaftTypeConfig, D: AnySnapshot> Client<C, D> {
 impl<C: RaftTypeConfig, D: AnySnapshot> RaftNetworkV2<C> for Client<C, D> {
     type SnapshotData = D;
 
-    async fn append_entries(&mut self, rpc: Append<C>, option: RPCOption) -> Rpc<C, Single<C>> {
-        let result = self.call_append(rpc, &option).await?;
-        #[cfg(feature = "alpha")]
-        return Ok(result.map_or_else(|error| Err(error).into(), Single::PartialSuccess));
-        #[cfg(not(feature = "alpha"))]
-        Ok(result.map_err(Into::into))
+    async fn append_entries(&mut self, rpc: Append<C>, option: RPCOption) -> Rpc<C, AppendResult<C>> {
+        Ok(self.call_append(rpc, &option).await?.map_err(Into::into))
     }
 
     fn stream_append<'s, S: Stream<Item = Append<C>> + Send + Unpin + 'static>(
         &'s mut self,
         input: S,
         option: RPCOption,
-    ) -> BoxFuture<'s, Rpc<C, BoxStream<'s, Rpc<C, Streamed<C>>>>> {
+    ) -> BoxFuture<'s, Rpc<C, BoxStream<'s, Rpc<C, AppendResult<C>>>>> {
         let results = match self.appends {
             Endpoint::Heartbeat => input.then(move |heartbeat| self.call_append(heartbeat, &option)).boxed(),
             _ => once(self.replicate(input.boxed(), option)).try_flatten().boxed(),

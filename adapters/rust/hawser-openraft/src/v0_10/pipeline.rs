@@ -30,7 +30,7 @@ const PERIOD: Duration = Duration::from_secs(1);
 
 type Response<C> = Rpc<C, StreamAppendResult<C>>;
 
-/// A message or a call without a response.
+/// A message or a large entry without a response.
 struct Part<C: RaftTypeConfig> {
     /// The end of the follower's log if it accepts the part.
     last: Option<LogIdOf<C>>,
@@ -40,7 +40,7 @@ struct Part<C: RaftTypeConfig> {
     /// The bytes for which the part counts in the window.
     cost: usize,
     sent: Instant,
-    /// True if openraft would take the confirmation for that of a later append: see [`super::source`].
+    /// True if openraft could take the confirmation for that of a later append: see [`super::source`].
     is_repeated: bool,
 }
 
@@ -123,7 +123,7 @@ impl<C: RaftTypeConfig> Pipeline<C> {
         }
         stalls.begin(silence, async move {
             while !ends.is_empty() {
-                match std::future::poll_fn(|context| outlet.poll::<C>(context, ends.len())).await {
+                match std::future::poll_fn(|context| outlet.poll(context, ends.len())).await {
                     Outcome::Stored(index) => ends.retain(|end| *end > index),
                     _ => break,
                 }
@@ -134,7 +134,7 @@ impl<C: RaftTypeConfig> Pipeline<C> {
 
     fn poll(&mut self, context: &mut Context) -> Poll<Option<Response<C>>> {
         loop {
-            while let Poll::Ready(outcome) = self.outlet.poll::<C>(context, self.open.len()) {
+            while let Poll::Ready(outcome) = self.outlet.poll(context, self.open.len()) {
                 // Like a full queue, a full follower ends a stream that has made progress without an error.
                 if outcome == Outcome::Full && self.has_confirmed {
                     return Poll::Ready(None);

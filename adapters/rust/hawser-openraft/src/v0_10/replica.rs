@@ -18,11 +18,10 @@ use openraft::async_runtime::watch::WatchReceiver;
 use openraft::raft::{AppendEntriesRequest as Append, SnapshotResponse, TransferLeaderRequest, VoteRequest};
 use openraft::{storage::RaftStateMachine, Raft, RaftTypeConfig, Snapshot};
 use std::path::Path;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 pub(super) struct RaftReplica<C: RaftTypeConfig, M: RaftStateMachine<C>> {
-    /// The only clone that the network has.
     raft: Arc<Raft<C, M>>,
     promise: Arc<Promise>,
     /// None without fast elections.
@@ -32,10 +31,6 @@ pub(super) struct RaftReplica<C: RaftTypeConfig, M: RaftStateMachine<C>> {
 impl<C: RaftTypeConfig, M: RaftStateMachine<C>> RaftReplica<C, M> {
     pub(super) fn new(raft: Raft<C, M>, promise: Promise) -> Self {
         RaftReplica { raft: Arc::new(raft), promise: Arc::new(promise), voter: None }
-    }
-
-    pub(super) fn weak_raft(&self) -> Weak<Raft<C, M>> {
-        Arc::downgrade(&self.raft)
     }
 
     /// Lets the Raft take part in fast elections.
@@ -67,20 +62,8 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C>> RaftReplica<C, M> {
 }
 
 impl<C: RaftTypeConfig, M: RaftStateMachine<C>> Control for RaftReplica<C, M> {
-    fn runs(&self) -> bool {
-        // After a panic, the metrics are closed without an error.
-        let mut metrics = self.raft.metrics();
-        let runs = metrics.borrow_and_update().running_state.is_ok();
-        runs && !matches!(metrics.changed().now_or_never(), Some(Err(_)))
-    }
-
     fn has_ended(&self) -> bool {
         self.raft.metrics().borrow_watched().running_state.is_err()
-    }
-
-    #[cfg(feature = "alpha")]
-    fn is_last_handle(&self) -> bool {
-        super::clones::clones_of(&self.raft) == Some(1)
     }
 
     fn shutdown<'a>(&'a self, node: &'a Node, patience: Duration) -> BoxFuture<'a, Result<(), String>> {
@@ -188,13 +171,6 @@ async fn append<C: RaftTypeConfig>(
     append: Append<C>,
 ) -> Appended<C> {
     renew(&raft, &promise, &append.vote);
-    #[cfg(feature = "alpha")]
-    let (previous, last) = {
-        let last = append.entries.last().map(openraft::entry::RaftEntry::log_id);
-        (append.prev_log_id.clone(), last.or_else(|| append.prev_log_id.clone()))
-    };
     let response = raft.append_entries(append).await.map_err(|error| error.to_string())?;
-    #[cfg(feature = "alpha")]
-    let response = response.into_stream_result(previous, last);
     Ok(response.map_err(Into::into))
 }

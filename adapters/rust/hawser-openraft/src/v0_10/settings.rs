@@ -12,16 +12,10 @@ pub(crate) fn lease_of(config: &Config) -> Duration {
 
 /// Sets what fast elections need and the program has left open, and checks the result.
 pub(crate) fn complete(node: &Node, config: &mut Config) -> Result<(), ServeError> {
-    config.enable_pre_vote.get_or_insert(true);
     if *config.enable_leader_restore.get_or_insert(false) {
         return Err(ServeError::LeaderRestore);
     }
-    check(node, config)
-}
-
-/// Checks the settings without which fast elections are not safe.
-pub(crate) fn check(node: &Node, config: &Config) -> Result<(), ServeError> {
-    if config.enable_pre_vote != Some(true) {
+    if !*config.enable_pre_vote.get_or_insert(true) {
         return Err(ServeError::NoPreVote);
     }
     node.check_fast_election(lease_of(config)).map(drop).map_err(ServeError::LeaseTooLong)

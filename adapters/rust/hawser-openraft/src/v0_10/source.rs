@@ -1,9 +1,8 @@
 //! Takes appends from openraft, and avoids those without entries while a slow follower stores entries.
 //!
-//! An alpha of openraft reads the result "the follower has entry N" as the response to every append that it has
-//! made and that ends at N, and so as proof that the follower still followed when the last of them was made.
-//! Reads and leases rely on that time. If an append without entries was taken after the one that ends at
-//! N was sent, N can therefore be reported only after another round trip.
+//! The result "the follower has entry N" fits every append that ends at N, and openraft chooses one of them as the
+//! time at which the follower still followed. Reads and leases rely on that time. If an append without entries was
+//! taken after the one that ends at N was sent, N is therefore reported only after another round trip.
 
 use crate::message::index_of;
 use crate::replica::LogEnds;

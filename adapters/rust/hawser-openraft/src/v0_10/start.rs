@@ -1,16 +1,13 @@
 //! Creates a Raft of openraft 0.10, and its clients.
 
-use super::compat_restore;
 use super::replica::RaftReplica;
 use super::settings::{self, lease_of};
 use crate::endpoint::Endpoint;
-use crate::members::AddressOf;
 use crate::promise::Promise;
 use crate::version::AnySnapshot;
 use crate::{Address, Client, Network, ServeError};
 use openraft::storage::{RaftLogReader, RaftLogStorage, RaftStateMachine};
 use openraft::{AnyError, Config, Raft, RaftNetworkFactory, RaftTypeConfig};
-use std::sync::Weak;
 
 impl<D: AnySnapshot> Network<D> {
     /// Creates the Raft of this group, with the id of the node, and passes the requests of other nodes to it.
@@ -23,11 +20,6 @@ impl<D: AnySnapshot> Network<D> {
     /// A follower also stays out of elections for one lease after an append or a snapshot, unless its leader is
     /// lost or transfers the leadership. This rule applies with or without `fast_election`. If there is no leader
     /// and you have turned off openraft's election timer, repeat `trigger().elect` until there is one.
-    ///
-    /// With the feature `alpha`, this function never lets openraft restore a leader, because such a leader can
-    /// make the servers store different data. If `config` has the restore but no election timer, a restarted leader
-    /// campaigns instead, unless you have set `enable_leader_restore` to `Some(false)` yourself or use
-    /// `fast_election`. If that leader has lost entries, it may never win: call `trigger().elect` on another voter.
     ///
     /// With the option `fast_election`, the Raft takes part in fast elections:
     ///
@@ -58,42 +50,23 @@ impl<D: AnySnapshot> Network<D> {
         if self.elects_fast() {
             settings::complete(self.node(), &mut config)?;
         }
-        let needs_campaign = cfg!(feature = "alpha") && compat_restore::turn_off(&mut config);
         if self.is_served() {
             return Err(ServeError::GroupInUse(self.group));
         }
         let stored = log.get_log_reader().await.read_vote().await;
         let stored = stored.map_err(|error| ServeError::Raft(AnyError::new(&error)))?;
-        let has_own_vote = stored.as_ref().is_some_and(|vote| compat_restore::is_own::<C>(vote, self.id));
         let promise = Promise::new::<C>(self.id, stored, lease_of(&config));
         let raft = Raft::build(self.id, config.into(), self.clone(), log, state_machine).await;
         let raft = raft.map_err(|error| ServeError::Raft(AnyError::new(&error)))?;
-        let served = self.add_raft(raft.clone(), Address::address, promise, self.elects_fast());
-        let served = served.ok_or(ServeError::GroupInUse(self.group))?;
-        raft.run();
-        if needs_campaign && has_own_vote {
-            tokio::spawn(compat_restore::campaign(served, self.id));
-        }
-        Ok(raft)
-    }
-
-    /// Serves `raft`. Returns the network's handle of it, or None if the group has another Raft.
-    pub(super) fn add_raft<C: RaftTypeConfig, M: RaftStateMachine<C, SnapshotData = D>>(
-        &self,
-        raft: Raft<C, M>,
-        address_of: AddressOf<C>,
-        promise: Promise,
-        elects_fast: bool,
-    ) -> Option<Weak<Raft<C, M>>> {
-        if cfg!(feature = "alpha") {
-            compat_restore::log_warnings(self.group, raft.config());
-        }
-        let mut replica = RaftReplica::new(raft, promise);
-        if elects_fast {
+        let mut replica = RaftReplica::new(raft.clone(), promise);
+        if self.elects_fast() {
             replica.add_voter(self.group, self.node().sender());
         }
-        let served = replica.weak_raft();
-        self.add_server(replica, |replica, members| replica.watch(members, address_of)).then_some(served)
+        if !self.add_server(replica, |replica, members| replica.watch(members, Address::address)) {
+            return Err(ServeError::GroupInUse(self.group));
+        }
+        raft.run();
+        Ok(raft)
     }
 }
 

@@ -122,10 +122,7 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C>> Voter<C, M> {
             drop(leader);
             return self.raft.vote(request).await;
         }
-        #[cfg(feature = "alpha")]
-        let request = VoteRequest { leadership_transfer: true, ..request };
         // Raft ignores the lease only while it still follows this leader.
-        #[cfg(not(feature = "alpha"))]
         let request =
             VoteRequest { leadership_transfer_from: leader.as_ref().map(|it| it.vote.clone()), ..request };
         self.raft.vote(request).await

@@ -44,7 +44,7 @@ impl<C: RaftTypeConfig, D> Client<C, D> {
     ) -> Later<C, StreamAppendResult<C>> {
         self.call(
             Endpoint::Heartbeat,
-            encode(&(&append.vote, last, &append.leader_commit)),
+            encode(&(append.vote.clone(), last.clone(), append.leader_commit.clone())),
             option.hard_ttl(),
         )
     }
@@ -57,7 +57,7 @@ impl<C: RaftTypeConfig, D> Client<C, D> {
         };
         let replication = self.replication();
         replication.send(outlet, append).map_err(unreachable::<C>)?;
-        poll_fn(|context| replication.poll::<C>(context)).await;
+        poll_fn(|context| replication.poll(context)).await;
         match replication.outcome.take() {
             Some(Outcome::Stored(_)) => response_of::<C>(Ok(append.prev_log_id.clone())),
             Some(Outcome::Refused(result)) => response_of::<C>(decode(&result).map_err(unreachable::<C>)?),
@@ -90,8 +90,7 @@ impl<C: RaftTypeConfig, D> Client<C, D> {
     async fn wait_for_part(&mut self, append: Append<C>, option: &RPCOption) -> Response<C> {
         let heartbeat = self.probe(&append, &append.prev_log_id, option);
         let replication = self.replication();
-        let outcome =
-            tokio::time::timeout(option.soft_ttl(), poll_fn(|context| replication.poll::<C>(context)));
+        let outcome = tokio::time::timeout(option.soft_ttl(), poll_fn(|context| replication.poll(context)));
         response_of::<C>(join(heartbeat, outcome).await.0?)
     }
 
@@ -116,7 +115,7 @@ impl<C: RaftTypeConfig, D> Client<C, D> {
     /// Makes one attempt to replicate the entries of `append`.
     async fn replicate(&mut self, append: Append<C>, option: &RPCOption) -> Response<C> {
         let replication = self.replication();
-        poll_fn(|context| replication.poll::<C>(context)).now_or_never();
+        poll_fn(|context| replication.poll(context)).now_or_never();
         match replication.open_for() {
             Some(time) if time < PATIENCE => return self.wait_for_part(append, option).await,
             Some(_) => replication.end(),

@@ -46,11 +46,6 @@ impl<C: RaftTypeConfig> RaftReplica<C> {
 }
 
 impl<C: RaftTypeConfig> Control for RaftReplica<C> {
-    fn runs(&self) -> bool {
-        // After a panic, the metrics are closed without an error.
-        !self.has_ended() && self.raft.metrics().has_changed().is_ok()
-    }
-
     fn has_ended(&self) -> bool {
         self.raft.metrics().borrow().running_state.is_err()
     }

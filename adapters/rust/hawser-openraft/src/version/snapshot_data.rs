@@ -1,6 +1,5 @@
 //! The types in which snapshots are sent and received.
 
-use super::compat_snapshot_file::take_file;
 use hawser::{Content, Request};
 use std::fs::File;
 use std::future::Future;
@@ -24,8 +23,7 @@ pub trait SnapshotData: AsyncRead + Unpin + Send + Sized + 'static {
     /// only when `content` has reported its end.
     ///
     /// By default, writes it to a file in `directory`, which is the node's `snapshot_directory`, and calls
-    /// [`SnapshotData::from_file`]. The file is not synced. Snapshots of members that do not send streams always
-    /// go to `from_file`.
+    /// [`SnapshotData::from_file`]. The file is not synced.
     fn from_stream(content: Content, directory: &Path) -> impl Future<Output = io::Result<Self>> + Send {
         async move {
             // Programs that clean up old files remove an empty directory, too.
@@ -71,10 +69,7 @@ impl<D: SnapshotData> AnySnapshot for D {
     }
 
     async fn receive(request: &mut Request, directory: &Path) -> io::Result<Self> {
-        match take_file(request) {
-            Some(file) => spawn_blocking(|| D::from_file(file)).await?,
-            None => D::from_stream(request.take_content()?, directory).await,
-        }
+        D::from_stream(request.take_content()?, directory).await
     }
 }
 
@@ -122,6 +117,7 @@ mod tests {
     async fn text_arrives_in_memory_unless_it_is_not_utf_8() {
         let [one, two] =
             [1, 2].map(|id| Node::new(&Options::new(id, "test").content_endpoints(["text"]), Texts).unwrap());
+        two.set_peer(1, "").unwrap();
         one.set_peer(2, &two.address()).unwrap();
         let limit = Duration::from_secs(30);
         let send =

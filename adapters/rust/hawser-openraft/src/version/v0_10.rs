@@ -1,6 +1,5 @@
 //! The types of openraft 0.10, under the names that the crate uses for each version.
 
-mod compat_snapshot_file;
 mod snapshot_data;
 
 pub(crate) use openraft::errors::{NetworkError, RPCError, Unreachable};
@@ -44,9 +43,6 @@ pub(crate) fn log_id_under<C: RaftTypeConfig>(vote: &VoteOf<C>, index: u64) -> O
 pub(crate) fn nodes_of<C: RaftTypeConfig>(
     stored: &StoredMembershipOf<C>,
 ) -> impl Iterator<Item = (C::NodeId, &C::Node)> {
-    #[cfg(feature = "alpha")]
-    let ids = stored.nodes().map(|(id, _)| id.clone());
-    #[cfg(not(feature = "alpha"))]
     let ids = openraft::membership::RaftMembership::node_ids(stored.membership());
     ids.filter_map(|id| stored.get_node(&id).map(|node| (id, node)))
 }

@@ -47,7 +47,7 @@ impl Port {
 /// Returns the options of a node that dials through `port`.
 fn options(id: u64, port: &Arc<Port>) -> Options {
     let port = port.clone();
-    Options::new(id, "test").listen_address("none").dialer(move |address| {
+    Options::new(id, "test").dialer(move |address| {
         let port = port.clone();
         async move { Ok(port.keep(TcpStream::connect(address).await?)) }
     })
@@ -87,10 +87,10 @@ async fn pair(port: &Arc<Port>, both_dial: bool) -> (Network, Server) {
     (one, two)
 }
 
-/// Plays an earlier release, which has no endpoint for tokens. Passes on the messages that it gets.
-struct Earlier(UnboundedSender<Message>);
+/// Plays a node without a dialer, which has no endpoint for tokens. Passes on the messages that it gets.
+struct WithoutTokens(UnboundedSender<Message>);
 
-impl Handler for Earlier {
+impl Handler for WithoutTokens {
     fn message(&self, _from: u64, _group: u64, message: Message) {
         let _ = self.0.send(message);
     }
@@ -175,12 +175,12 @@ async fn call_of_member_that_has_no_address_yet_does_not_end_link() {
 }
 
 #[tokio::test]
-async fn earlier_release_is_served_only_on_link_that_it_has_dialed() {
+async fn node_without_tokens_is_served_only_on_link_that_it_has_dialed() {
     for is_layered in [false, true] {
         let port = Arc::new(Port { is_layered, ..Port::default() });
         port.revoke();
         let (sender, mut responses) = unbounded_channel();
-        let one = Node::new(&options(1, &Arc::default()), Earlier(sender)).unwrap();
+        let one = Node::new(&options(1, &Arc::default()), WithoutTokens(sender)).unwrap();
         let _two = dialing_server(&one, &port, true).await;
         let append = Message { kind: 3, to: 7, term: 3, ..Default::default() };
         one.try_send(2, 0, &append).unwrap();

@@ -1,6 +1,7 @@
 //! Tests streams of appends against a plain node that plays the follower, and against a real follower.
 
 use crate::cluster::{config, server, server_with, start, Server};
+use crate::stalls::Disk;
 use futures::channel::mpsc as input;
 use futures::stream::{iter, BoxStream};
 use futures::{FutureExt, Stream, StreamExt, TryStreamExt};
@@ -12,8 +13,8 @@ use openraft::raft::{
 };
 use openraft::type_config::alias::{EntryOf, LogIdOf};
 use openraft::type_config::TypeConfigExt;
-use openraft::{Config, EntryPayload, Raft, RaftMetrics, RaftNetworkFactory, Vote};
-use openraft_memstore::{new_mem_store, ClientRequest, IntoMemClientRequest, TypeConfig};
+use openraft::{Config, EntryPayload, RaftMetrics, RaftNetworkFactory, Vote};
+use openraft_memstore::{ClientRequest, IntoMemClientRequest, TypeConfig};
 use std::collections::BTreeSet;
 use std::future::Future;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -54,8 +55,7 @@ pub async fn client_of(network: &Network, target: u64) -> Client {
     RaftNetworkFactory::<TypeConfig>::new_client(&mut network.clone(), target, &()).await
 }
 
-/// Returns the results of a stream, with the type that all versions of openraft 0.10 have.
-#[cfg_attr(feature = "alpha", allow(clippy::useless_conversion))]
+/// Returns the results of a stream, without the hints of conflicts.
 async fn stream(
     client: &mut Client,
     appends: impl Stream<Item = Append> + Send + Unpin + 'static,
@@ -69,8 +69,8 @@ pub async fn send(client: &mut Client, appends: Vec<Append>) -> Results<'_> {
     stream(client, iter(appends)).await
 }
 
-/// Passes on messages and calls with appends, and grants votes.
-struct Forward(UnboundedSender<Message>, UnboundedSender<Request>);
+/// Passes on messages, and grants votes.
+struct Forward(UnboundedSender<Message>);
 
 impl Handler for Forward {
     fn message(&self, _from: u64, _group: u64, message: Message) {
@@ -78,7 +78,6 @@ impl Handler for Forward {
     }
     fn call(&self, request: Request) {
         match request.endpoint.as_str() {
-            "append" => drop(self.1.send(request)),
             "vote" | "prevote" => {
                 let asked: VoteRequest<TypeConfig> = rmp_serde::from_slice(&request.data).unwrap();
                 let granted = VoteResponse::<TypeConfig>::new(asked.vote, None, true);
@@ -93,30 +92,16 @@ impl Handler for Forward {
 pub struct Played {
     pub node: Node,
     pub messages: UnboundedReceiver<Message>,
-    calls: UnboundedReceiver<Request>,
-}
-
-/// Responds to a call with an append.
-fn confirm_call(request: Request, last: Option<LogIdOf<TypeConfig>>) {
-    request.respond(&rmp_serde::to_vec(&StreamAppendResult::<TypeConfig>::Ok(last)).unwrap());
-}
-
-/// Polls `results`, which must have no result, until something arrives.
-async fn receive<T>(arrived: &mut UnboundedReceiver<T>, results: &mut Results<'_>) -> T {
-    tokio::select! {
-        biased;
-        result = results.next() => panic!("a result without a response: {result:?}"),
-        next = ended(arrived.recv()) => next.unwrap(),
-    }
 }
 
 impl Played {
     pub fn new(network: &Network, id: u64, endpoints: &str) -> Self {
-        let ((to_messages, messages), (to_calls, calls)) = (unbounded_channel(), unbounded_channel());
+        let (to_messages, messages) = unbounded_channel();
         let options = Options::new(id, "test").set("endpoints", endpoints);
-        let node = Node::new(&options, Forward(to_messages, to_calls)).unwrap();
+        let node = Node::new(&options, Forward(to_messages)).unwrap();
+        node.set_peer(1, "").unwrap();
         network.node().set_peer(id, &node.address()).unwrap();
-        Played { node, messages, calls }
+        Played { node, messages }
     }
 
     /// Returns when the network has everything that this node has sent.
@@ -136,8 +121,13 @@ impl Played {
         }
     }
 
+    /// Polls `results`, which must have no result, until a message arrives.
     pub async fn receive(&mut self, results: &mut Results<'_>) -> Message {
-        receive(&mut self.messages, results).await
+        tokio::select! {
+            biased;
+            result = results.next() => panic!("a result without a response: {result:?}"),
+            next = ended(self.messages.recv()) => next.unwrap(),
+        }
     }
 
     pub fn confirm(&self, append: &Message) {
@@ -176,10 +166,15 @@ async fn response_to_earlier_stream_confirms_nothing() {
     let mut results = send(&mut client, vec![append(5..7, None)]).await;
     let message = follower.receive(&mut results).await;
     follower.confirm(&earlier);
-    let failure =
-        Message { kind: 4, from: message.to, reject: true, context: b"full".into(), ..Default::default() };
+    let failure = Message {
+        kind: 4,
+        from: message.to,
+        reject: true,
+        context: b"full\n\x1b[2J".into(),
+        ..Default::default()
+    };
     follower.node.try_send(1, 0, &failure).unwrap();
-    assert!(ended(results.next()).await.unwrap().unwrap_err().to_string().contains("full"));
+    assert!(ended(results.next()).await.unwrap().unwrap_err().to_string().contains("full??[2J"));
     assert_eq!(ended(results.next()).await, None);
 }
 
@@ -277,23 +272,6 @@ async fn follower_that_always_responds_after_commit_makes_progress() {
     }
 }
 
-#[tokio::test]
-async fn response_of_old_follower_does_not_confirm_later_append_without_entries() {
-    let network = Network::new(Options::new(1, "test")).unwrap();
-    let (mut client, mut old) = (client_of(&network, 2).await, Played::new(&network, 2, "append"));
-    let (appends, waiting) = input::unbounded();
-    let mut results = stream(&mut client, waiting).await;
-    appends.unbounded_send(append(5..7, None)).unwrap();
-    let first = receive(&mut old.calls, &mut results).await;
-    appends.unbounded_send(append(7..7, Some(4))).unwrap();
-    assert!(tokio::time::timeout(Duration::from_millis(5), results.next()).await.is_err());
-    assert!(results.next().now_or_never().is_none());
-    confirm_call(first, Some(id(6)));
-    old.flush().await;
-    confirm_call(receive(&mut old.calls, &mut results).await, Some(id(6)));
-    assert_eq!(ended(results.next()).await, Some(Ok(Ok(Some(id(6))))));
-}
-
 /// Reads are allowed by the time at which a quorum has last acknowledged the leader.
 #[tokio::test]
 async fn late_responses_commit_but_do_not_show_that_leader_still_leads() {
@@ -320,33 +298,6 @@ async fn late_responses_commit_but_do_not_show_that_leader_still_leads() {
     followers[1].confirm(&appends[1]);
     let metrics = wait.metrics(stored_by(3, 2), "the second response has arrived").await.unwrap();
     assert!(metrics.last_quorum_acked.unwrap().into_inner() <= received);
-}
-
-#[tokio::test]
-async fn old_follower_gets_calls_and_after_its_upgrade_messages() {
-    let network = Network::new(Options::new(1, "test")).unwrap();
-    let (mut client, mut old) = (client_of(&network, 2).await, Played::new(&network, 2, "append"));
-    let (appends, waiting) = input::unbounded();
-    let mut results = stream(&mut client, waiting).await;
-    appends.unbounded_send(append(0..0, None)).unwrap();
-    confirm_call(receive(&mut old.calls, &mut results).await, None);
-    assert_eq!(ended(results.next()).await, Some(Ok(Ok(None))));
-    assert!(old.messages.is_empty());
-    old.node.shutdown(Duration::ZERO).await;
-    assert!(matches!(ended(results.next()).await, Some(Err(RPCError::Network(_)))));
-    drop(results);
-    let mut upgraded = Played::new(&network, 2, "append,openraft.hello");
-    ended(async {
-        // A late report of the outage can end another stream.
-        loop {
-            let mut results = send(&mut client, vec![append(0..1, None)]).await;
-            tokio::select! {
-                result = results.next() => assert!(result.unwrap().is_err()),
-                _ = upgraded.messages.recv() => break,
-            }
-        }
-    })
-    .await;
 }
 
 /// Returns the client of a new node with this id for `follower`.
@@ -423,6 +374,7 @@ async fn results_at_full_queue(first: Append) -> Vec<Result<StreamAppendResult<T
     let follower = runtime.spawn(async move { Node::new(&options, handler).unwrap() });
     let runtime = std::mem::ManuallyDrop::new(runtime);
     let follower = follower.await.unwrap();
+    follower.set_peer(1, "").unwrap();
     network.node().set_peer(2, &follower.address()).unwrap();
     let mut client = client_of(&network, 2).await;
     let entries = vec![hawser::Entry { data: vec![0; 1 << 20], ..Default::default() }];
@@ -435,7 +387,7 @@ async fn results_at_full_queue(first: Append) -> Vec<Result<StreamAppendResult<T
             if let Ok(results) = tokio::time::timeout(Duration::from_millis(100), results).await {
                 return results;
             }
-            // A stream sends nothing before the follower has responded to its call for the limits.
+            // A stream sends nothing before the follower has responded to its greeting.
             while has_stalled.load(Ordering::Relaxed) && network.node().try_send(2, 0, &filler).is_ok() {}
         }
     })
@@ -464,24 +416,15 @@ async fn heartbeats_to_stalled_raft_leave_room_for_other_calls() {
     let [mut leader, follower] =
         [1, 2].map(|id| Network::new(Options::new(id, "test").set("calls_max", "8")).unwrap());
     leader.node().set_peer(2, &follower.node().address()).unwrap();
-    // The Raft is stalled, because its runtime does not run after the start.
-    let network = follower.clone();
-    let stalled = tokio::task::spawn_blocking(move || {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        let (log, machine) = new_mem_store();
-        (runtime.block_on(Raft::new(2, config().into(), network, log, machine)).unwrap(), runtime)
-    });
-    let (raft, runtime) = stalled.await.unwrap();
-    let runtime = std::mem::ManuallyDrop::new(runtime);
-    #[allow(deprecated)] // Only the tasks of the Raft must be stalled.
-    follower.try_serve(raft).unwrap();
+    let disk = Disk::new();
+    let _server = disk.start(2, follower, config()).await;
+    let _stalled = disk.stall().await;
     let mut client = RaftNetworkFactory::<TypeConfig>::new_heartbeat_client(&mut leader, 2, &()).await;
     for _ in 0..40 {
         let mut results = send(&mut client, vec![append(0..0, None)]).await;
         assert!(results.next().now_or_never().is_none());
         leader.node().call(2, "openraft.hello", b"", Lane::Urgent, PATIENCE).await.unwrap();
     }
-    std::mem::ManuallyDrop::into_inner(runtime).shutdown_background();
 }
 
 #[tokio::test]
@@ -541,8 +484,7 @@ async fn append_to_group_without_raft_fails_with_reason() {
     follower.network.stop_serving();
     let result = ended(send(&mut client, vec![append(0..1, None)]).await.next()).await.unwrap();
     assert!(result.unwrap_err().to_string().contains("no Raft of group 0"));
-    #[allow(deprecated)] // `serve` must keep working.
-    follower.network.serve(follower.raft.clone());
+    let _next = start(3, follower.network.clone(), config()).await;
     assert_eq!(last_result(&mut client, vec![append(0..1, None)]).await, Ok(Some(id(0))));
 }
 

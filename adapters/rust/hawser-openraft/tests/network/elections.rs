@@ -6,8 +6,7 @@ use crate::process::{config, processes, until, Network, Process, Witness, LONG_M
 use hawser::{Evidence, Options};
 use hawser_openraft::ServeError;
 use openraft::async_runtime::watch::WatchReceiver;
-use openraft::{Config, Raft};
-use openraft_memstore::new_mem_store;
+use openraft::Config;
 use std::collections::BTreeSet;
 
 fn leads_in(raft: &MemRaft, term: u64) -> bool {
@@ -122,26 +121,4 @@ async fn open_settings_are_completed_and_contrary_ones_are_refused() {
         (raft.config().enable_pre_vote, raft.config().enable_leader_restore),
         (Some(true), Some(false))
     );
-}
-
-#[tokio::test]
-#[allow(deprecated)]
-async fn raft_of_program_elects_fast_with_try_serve_and_is_served_by_serve() {
-    let [one, two, three] = processes(LONG_MS).await;
-    let raft = async |group, enable_pre_vote| {
-        let (network, (log, state_machine)): (Network, _) = (two.network.group(group), new_mem_store());
-        let config = Config { enable_pre_vote, ..config(LONG_MS) };
-        (Raft::new(2, config.into(), network.clone(), log, state_machine).await.unwrap(), network)
-    };
-    let (slow, network) = raft(0, None).await;
-    assert_eq!(network.try_serve(slow.clone()), Err(ServeError::NoPreVote));
-    network.serve(slow);
-    let (fast, network) = raft(1, Some(true)).await;
-    network.try_serve(fast).unwrap();
-    for group in [0, 1] {
-        one.configure(&two, group, VOTERS).await;
-    }
-    one.resign().await;
-    three.await_vote(2, 1).await;
-    assert!(!three.gets_vote(2, 0).await);
 }

@@ -1,7 +1,5 @@
-//! Tests the encoding against an old member: one that writes structs as arrays, and reads with the
-//! defaults of rmp_serde. A plain node plays that member.
+//! Tests the encoding against a member of 0.3.5, which writes and reads with rmp_serde. A plain node plays it.
 
-use futures::StreamExt;
 use hawser::{CallError, Handler, Lane, Node, Options, Request, Status};
 use openraft::network::{RPCOption, RaftNetworkV2};
 use openraft::raft::{AppendEntriesRequest, SnapshotResponse, StreamAppendResult, VoteRequest, VoteResponse};
@@ -9,7 +7,7 @@ use openraft::type_config::alias::{EntryOf, LogIdOf, SnapshotMetaOf, VoteOf};
 use openraft::{Config, EntryPayload, Membership, Raft, RaftNetworkFactory, RaftTypeConfig};
 use openraft::{Snapshot, StoredMembership, Vote};
 use openraft_memstore::{new_mem_store, ClientRequest, MemStateMachine, MemStoreStateMachine, TypeConfig};
-use rmp_serde::{from_read, from_slice, to_vec, to_vec_named};
+use rmp_serde::{from_read, from_slice, to_vec_named};
 use serde::{de::DeserializeOwned, Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Cursor;
@@ -62,7 +60,7 @@ pub enum Command {
     },
     #[serde(serialize_with = "four_gib")]
     Huge,
-    Nested(Option<Option<u32>>, String),
+    Nested(Option<Option<u32>>),
 }
 
 /// Keeps `Some(None)`.
@@ -163,7 +161,7 @@ async fn old_follower_gets_entries_unchanged() {
     let others = [EntryPayload::Blank, EntryPayload::Membership(membership())];
     let sent = append(commands.into_iter().map(EntryPayload::Normal).chain(others).collect());
     let mut old = old_follower().await;
-    let response = to_vec(&StreamAppendResult::<Types>::Ok(Some(log_id::<Types>(13)))).unwrap();
+    let response = to_vec_named(&StreamAppendResult::<Types>::Ok(Some(log_id::<Types>(13)))).unwrap();
     let (result, data) = tokio::join!(
         old.client.append_entries(sent.clone(), option()),
         respond(&mut old.requests, &response)
@@ -189,7 +187,7 @@ async fn old_follower_gets_metadata_of_snapshot_unchanged() {
     let vote = Vote::new_committed(1, 1);
     let snapshot = Snapshot { meta: meta.clone(), snapshot: Cursor::new(b"data".to_vec()) };
     let mut old = old_follower().await;
-    let response = to_vec(&SnapshotResponse::<Types>::new(vote)).unwrap();
+    let response = to_vec_named(&SnapshotResponse::<Types>::new(vote)).unwrap();
     let sent = old.client.full_snapshot(vote, snapshot, std::future::pending(), option());
     let (result, data) = tokio::join!(sent, respond(&mut old.requests, &response));
     assert_eq!(result.unwrap().vote, vote);
@@ -201,7 +199,7 @@ async fn old_follower_votes_and_bytes_after_its_response_are_refused() {
     let mut old = old_follower().await;
     let request = VoteRequest::<Types>::new(Vote::new(2, 1), Some(log_id::<Types>(9)));
     let granted = VoteResponse::<Types>::new(Vote::new(2, 1), None, true);
-    let mut response = to_vec(&granted).unwrap();
+    let mut response = to_vec_named(&granted).unwrap();
     let (result, data) =
         tokio::join!(old.client.vote(request.clone(), option()), respond(&mut old.requests, &response));
     assert_eq!(result.unwrap(), granted);
@@ -220,50 +218,14 @@ async fn huge_entry_is_refused_before_it_is_copied() {
     assert!(old.requests.is_empty());
 }
 
-/// Returns the error of a stream with this command, or None if the follower gets the command.
-async fn error_of(command: Command, endpoints: &str, check: Option<bool>) -> Option<String> {
-    struct Arrivals(UnboundedSender<()>);
-    impl Handler for Arrivals {
-        fn message(&self, _from: u64, _group: u64, _message: hawser::Message) {
-            self.0.send(()).unwrap();
-        }
-        fn call(&self, request: Request) {
-            if request.endpoint == "append" {
-                self.0.send(()).unwrap();
-            }
-            request.respond(&[]);
-        }
-    }
-    let (arrivals, mut arrived) = unbounded_channel();
-    let follower =
-        Node::new(&Options::new(2, "test").set("endpoints", endpoints), Arrivals(arrivals)).unwrap();
-    let network = Network::new(Options::new(1, "test")).unwrap();
-    network.node().set_peer(2, &follower.address()).unwrap();
-    let network = check.into_iter().fold(network, Network::check_entries);
-    let mut client = RaftNetworkFactory::<Types>::new_client(&mut network.group(0), 2, &sparse()).await;
-    let client: &mut hawser_openraft::Client<Types, Data> = &mut client;
-    let appends = futures::stream::iter([append(vec![EntryPayload::Blank, EntryPayload::Normal(command)])]);
-    let mut results = client.stream_append(appends, option()).await.unwrap();
-    let error = tokio::select! {
-        biased;
-        _ = arrived.recv() => return None,
-        result = results.next() => result.unwrap().unwrap_err().to_string(),
-    };
-    // This call follows everything that the stream has sent.
-    network.node().call(2, "none", b"", Lane::Normal, PATIENCE).await.unwrap_err();
-    arrived.is_empty().then_some(error)
-}
-
 #[tokio::test]
-async fn entry_that_would_arrive_changed_is_not_sent() {
-    let nested = |value, bytes| Command::Nested(value, "x".repeat(bytes));
-    for endpoints in ["append", "openraft.hello"] {
-        let error = error_of(nested(Some(None), 100_000), endpoints, Some(true)).await.unwrap();
-        assert!(error.contains("entry 6 would arrive changed"), "{error}");
-        assert_eq!(error_of(nested(Some(None), 1), endpoints, None).await, None);
-        assert_eq!(error_of(nested(Some(None), 1), endpoints, Some(false)).await, None);
-        assert_eq!(error_of(nested(Some(Some(1)), 1), endpoints, Some(true)).await, None);
-    }
+async fn old_follower_refuses_entry_that_it_would_misread() {
+    let mut old = old_follower().await;
+    let sent = append(vec![EntryPayload::Normal(Command::Nested(Some(None)))]);
+    let (_, data) = tokio::join!(old.client.append_entries(sent, option()), respond(&mut old.requests, b""));
+    let mut rest = &data[..];
+    from_read::<_, serde::de::IgnoredAny>(&mut rest).unwrap();
+    assert!(!rest.is_empty() && from_slice::<EntryOf<Types>>(rest).is_err());
 }
 
 /// The old member 1, and the Raft of node 2 that it calls.
@@ -274,10 +236,7 @@ struct OldLeader {
 }
 
 async fn old_leader() -> OldLeader {
-    old_leader_of(Network::new(Options::new(2, "test")).unwrap()).await
-}
-
-async fn old_leader_of(network: Network) -> OldLeader {
+    let network = Network::new(Options::new(2, "test")).unwrap();
     let (log, state_machine) = new_mem_store();
     let raft = network.start_raft(Config::default(), log, state_machine.clone()).await.unwrap();
     OldLeader { node: old_member(1, &network, 2).0, raft, state_machine }
@@ -298,13 +257,14 @@ impl OldLeader {
 #[tokio::test]
 async fn old_leader_is_elected_and_replicates() {
     let old = old_leader().await;
-    let request = to_vec(&VoteRequest::<TypeConfig>::new(Vote::new(1, 1), None)).unwrap();
+    let request = to_vec_named(&VoteRequest::<TypeConfig>::new(Vote::new(1, 1), None)).unwrap();
     assert!(old.call::<VoteResponse<TypeConfig>>("vote", &request).await.unwrap().vote_granted);
     let last = log_id::<TypeConfig>(0);
-    let mut part = to_vec(&(VoteOf::<TypeConfig>::new_committed(1, 1), (), last)).unwrap();
+    let mut part = to_vec_named(&(VoteOf::<TypeConfig>::new_committed(1, 1), (), last)).unwrap();
     let request = ClientRequest { client: "client".into(), serial: 1, status: "written".into() };
     part.extend(
-        to_vec(&EntryOf::<TypeConfig> { log_id: last, payload: EntryPayload::Normal(request) }).unwrap(),
+        to_vec_named(&EntryOf::<TypeConfig> { log_id: last, payload: EntryPayload::Normal(request) })
+            .unwrap(),
     );
     let cut = old.call::<()>("append", &part[..part.len() - 1]).await.unwrap_err();
     assert!(cut.status == Status::ServerError && cut.text.contains("cannot be decoded"), "{cut}");
@@ -318,7 +278,7 @@ async fn old_leader_installs_snapshot() {
     let last_log_id = Some(log_id::<TypeConfig>(9));
     let vote = VoteOf::<TypeConfig>::new_committed(1, 1);
     let request =
-        to_vec(&(vote, SnapshotMetaOf::<TypeConfig> { last_log_id, ..Default::default() })).unwrap();
+        to_vec_named(&(vote, SnapshotMetaOf::<TypeConfig> { last_log_id, ..Default::default() })).unwrap();
     let client_status = [("client".into(), "installed".into())].into();
     let state = MemStoreStateMachine { last_applied_log: last_log_id, client_status, ..Default::default() };
     let data = serde_json::to_vec(&state).unwrap();
@@ -326,29 +286,4 @@ async fn old_leader_installs_snapshot() {
         old.node.call_with_content(2, "install", &request, &mut &data[..], PATIENCE, PATIENCE).await.unwrap();
     assert_eq!(from_slice::<SnapshotResponse<TypeConfig>>(&response).unwrap().vote, vote);
     old.expect_status(9, "installed").await;
-}
-
-#[tokio::test]
-async fn follower_that_requires_names_refuses_entries_and_snapshots_without_them() {
-    let old = old_leader_of(Network::new(Options::new(2, "test")).unwrap().require_field_names(true)).await;
-    let (vote, last) = (VoteOf::<TypeConfig>::new_committed(1, 1), log_id::<TypeConfig>(0));
-    let entry = |status: &str| {
-        let request = ClientRequest { client: "client".into(), serial: 1, status: status.into() };
-        EntryOf::<TypeConfig> { log_id: last, payload: EntryPayload::Normal(request) }
-    };
-    let header = to_vec(&(vote, (), last)).unwrap();
-    assert_eq!(old.call::<StreamAppendResult<TypeConfig>>("heartbeat", &header).await, Ok(Ok(None)));
-    let part = [header, to_vec(&entry("shifted")).unwrap()].concat();
-    let meta = SnapshotMetaOf::<TypeConfig> { last_log_id: Some(last), ..Default::default() };
-    let snapshot = to_vec(&(vote, meta)).unwrap();
-    for refused in [
-        old.node.call(2, "append", &part, Lane::Normal, PATIENCE).await,
-        old.node.call(2, "append", &part, Lane::Normal, PATIENCE).await,
-        old.node.call_with_content(2, "install", &snapshot, &mut &b"{}"[..], PATIENCE, PATIENCE).await,
-    ] {
-        assert!(refused.unwrap_err().text.contains("without the names"));
-    }
-    let part = [to_vec_named(&(vote, (), last)).unwrap(), to_vec_named(&entry("named")).unwrap()].concat();
-    assert_eq!(old.call::<StreamAppendResult<TypeConfig>>("append", &part).await, Ok(Ok(Some(last))));
-    old.expect_status(0, "named").await;
 }

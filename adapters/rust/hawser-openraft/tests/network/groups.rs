@@ -71,6 +71,7 @@ async fn snapshots_of_many_groups_take_turns_and_pass_those_that_hang() {
     let (leader, installs) = (Network::new(Options::new(1, "test")).unwrap(), Arc::new(Installs::default()));
     let options = Options::new(2, "test").set("content_endpoints", "openraft.install");
     let follower = Node::new(&options, Installer(installs.clone())).unwrap();
+    follower.set_peer(1, "").unwrap();
     leader.node().set_peer(2, &follower.address()).unwrap();
     let send = async |group| {
         let mut client = client_of(&leader.group(group), 2).await;

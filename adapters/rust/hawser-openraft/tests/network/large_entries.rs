@@ -1,10 +1,9 @@
 //! Tests entries above `message_bytes_max`.
 
-use crate::appends::{append, client_of, ended, id, last_result, send, Append, Network, Played};
+use crate::appends::{append, client_of, ended, id, last_result, Append, Network, PATIENCE};
 use crate::cluster::{config, connect, expect_applied, start, write, Server};
 use crate::programs::lead;
-use futures::StreamExt;
-use hawser::Options;
+use hawser::{Lane, Options};
 use openraft::EntryPayload;
 use openraft_memstore::ClientRequest;
 
@@ -53,7 +52,7 @@ async fn entry_of_twice_the_limit_of_either_member_commits_among_small_ones() {
 #[tokio::test]
 async fn entries_of_each_size_near_the_limit_arrive_in_order() {
     const LOWEST: usize = 64 << 10;
-    let (leader, follower) = (network_with(1, LOWEST).check_entries(false), network_with(2, LOWEST));
+    let (leader, follower) = (network_with(1, LOWEST), network_with(2, LOWEST));
     leader.node().set_peer(2, &follower.node().address()).unwrap();
     let _follower = start(2, follower, config()).await;
     // The encoding of an entry adds about 90 bytes, and Hawser adds 266.
@@ -62,14 +61,11 @@ async fn entries_of_each_size_near_the_limit_arrive_in_order() {
     assert_eq!(last_result(&mut client_of(&leader, 2).await, appends.collect()).await, Ok(Some(id(79))));
 }
 
+/// A leader of 0.3.5 sends no large entry without this response.
 #[tokio::test]
-async fn old_follower_gets_entries_before_large_one_and_is_named() {
-    let network = network_with(1, LIMIT);
-    let (mut client, mut old) = (client_of(&network, 2).await, Played::new(&network, 2, "openraft.hello"));
-    let mut results = send(&mut client, vec![append(0..1, None), append_with(1..2, 2 * LIMIT)]).await;
-    let small = old.receive(&mut results).await;
-    old.confirm(&small);
-    assert_eq!(ended(results.next()).await, Some(Ok(Ok(Some(id(0))))));
-    let error = ended(results.next()).await.unwrap().unwrap_err().to_string();
-    assert!(error.contains("entry 1 exceeds message_bytes_max, and node 2 is too old"), "{error}");
+async fn question_about_large_entries_gets_response() {
+    let (leader, follower) = (network_with(1, LIMIT), server_with(2, LIMIT).await);
+    leader.node().set_peer(2, &follower.network.node().address()).unwrap();
+    let asked = leader.node().call(2, "openraft.large.ask", &7_u64.to_le_bytes(), Lane::Urgent, PATIENCE);
+    asked.await.unwrap();
 }

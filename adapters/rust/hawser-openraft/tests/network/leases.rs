@@ -222,7 +222,6 @@ async fn no_promise_after_vote() {
     one.lead(&two, 0, config(200), VOTERS).await;
     three.await_vote(2, 0).await;
     let result = one.client(2, 0).await.append_entries(one.heartbeat(1), RPCOption::new(PATIENCE)).await;
-    // The type of the result depends on the version of openraft.
     assert!(format!("{result:?}").contains("HigherVote"), "{result:?}");
 }
 
@@ -292,9 +291,6 @@ async fn transfer_of_this_term() {
     let request = VoteRequest {
         vote: Vote::new(2, 4),
         last_log_id: Some(log_id::<TypeConfig>(1, 1, 0)),
-        #[cfg(feature = "alpha")]
-        leadership_transfer: true,
-        #[cfg(not(feature = "alpha"))]
         leadership_transfer_from: Some(earlier),
     };
     assert_ne!(one.request_vote(2, 0, request).await, Ok(true));

@@ -13,7 +13,5 @@ mod process;
 mod programs;
 mod proxy;
 mod random_groups;
-#[cfg(feature = "alpha")]
-mod restores;
 mod stalls;
 mod types;

@@ -160,6 +160,7 @@ async fn snapshot_becomes_file_without_name_in_directory_that_was_missing() {
     let directory = parent.path().join("snapshots");
     let options = |id| Options::new(id, "test").set("content_endpoints", "snapshot");
     let [a, b] = [1, 2].map(|id| Node::new(&options(id), Snapshots(directory.clone())).unwrap());
+    b.set_peer(1, "").unwrap();
     a.set_peer(2, &b.address()).unwrap();
     let response =
         a.call_with_content(2, "snapshot", b"", &mut &vec![7; 3 << 20][..], TIMEOUT, TIMEOUT).await;
@@ -179,29 +180,4 @@ async fn port_is_free_when_raft_is_shut_down_and_network_is_dropped() {
         }
     };
     tokio::time::timeout(TIMEOUT, until_free).await.unwrap();
-}
-
-#[cfg(feature = "alpha")]
-#[tokio::test]
-async fn last_handle_frees_port_and_store_and_each_other_handle_keeps_them() {
-    let [kept_raft, kept_network, dropped] = [server(1).await, server(2).await, server(3).await];
-    let addresses = [&kept_raft, &kept_network, &dropped].map(|server| server.network.node().address());
-    let stores = [&kept_raft, &kept_network, &dropped].map(|server| Arc::downgrade(&server.state_machine));
-    lead(&kept_raft).await;
-    kept_raft.network.node().set_peer(2, &addresses[1]).unwrap();
-    kept_raft.raft.add_learner(2, (), true).await.unwrap();
-    let (raft, network) = (kept_raft.raft.clone(), kept_network.network.clone());
-    drop((kept_raft, kept_network, dropped));
-    let until_freed = async |position: usize| {
-        while stores[position].strong_count() > 0
-            || std::net::TcpListener::bind(&addresses[position]).is_err()
-        {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    // The other two nodes have counted their handles before this one.
-    tokio::time::timeout(TIMEOUT, until_freed(2)).await.unwrap();
-    tokio::time::timeout(TIMEOUT, raft.change_membership([1, 2], false)).await.unwrap().unwrap();
-    drop((raft, network));
-    tokio::time::timeout(TIMEOUT, async { tokio::join!(until_freed(0), until_freed(1)) }).await.unwrap();
 }

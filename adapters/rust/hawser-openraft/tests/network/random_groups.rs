@@ -75,7 +75,7 @@ impl Member {
         let options = Options::new(id, "test")
             .set("message_bytes_max", &(random.within(1..3) * LIMIT).to_string())
             .set("memory_bytes_max", &(random.within(16..24) << 20).to_string());
-        let network = Network::new(options).unwrap().check_entries(false);
+        let network = Network::new(options).unwrap();
         let config = Config {
             // In a debug build, a few hundred heartbeats in a second take a whole core.
             heartbeat_interval: 30 * groups as u64,

@@ -6,8 +6,8 @@ use crate::large_entries::append_with;
 use crate::programs::lead;
 use futures::{FutureExt, StreamExt};
 use hawser::{Lane, Options};
-use openraft::{Config, Raft, RaftNetworkFactory};
-use openraft_memstore::{new_mem_store, ClientRequest, TypeConfig};
+use openraft::{Config, RaftNetworkFactory};
+use openraft_memstore::{ClientRequest, TypeConfig};
 use std::sync::mpsc;
 use std::time::Duration;
 use tokio::runtime::Runtime;
@@ -22,12 +22,7 @@ impl Disk {
 
     /// Starts an empty Raft on this thread.
     pub async fn start(&self, id: u64, network: Network, config: Config) -> Server {
-        let (log, state_machine) = new_mem_store();
-        let raft = Raft::new(id, config.into(), network.clone(), log, state_machine.clone());
-        let raft = self.0.as_ref().unwrap().spawn(raft).await.unwrap().unwrap();
-        #[allow(deprecated)] // Only the tasks of the Raft must run on this thread.
-        network.try_serve(raft.clone()).unwrap();
-        Server { id, raft, state_machine, network }
+        self.0.as_ref().unwrap().spawn(start(id, network, config)).await.unwrap()
     }
 
     /// Blocks the Rafts until the result is dropped.
@@ -101,7 +96,7 @@ async fn stalled_groups_share_one_window_and_other_group_goes_on() {
     const GROUPS: usize = 20;
     const ENTRY_BYTES: usize = 100_000;
     let options = Options::new(1, "test").set("memory_bytes_max", "16777216");
-    let network = Network::new(options).unwrap().check_entries(false);
+    let network = Network::new(options).unwrap();
     let mut follower = Played::new(&network, 2, "openraft.hello");
     let mut clients = Vec::new();
     for group in 1..=GROUPS as u64 {
@@ -126,7 +121,7 @@ async fn stalled_groups_share_one_window_and_other_group_goes_on() {
 
 /// Sends `entries` of 1 MiB to a stalled group with a limit of 16 MiB, and returns how many it accepts.
 async fn accepted_by_stalled_group(entries: u64) -> u64 {
-    let leader = Network::new(Options::new(1, "test")).unwrap().check_entries(false);
+    let leader = Network::new(Options::new(1, "test")).unwrap();
     let network = Network::new(Options::new(2, "test").set("memory_bytes_max", "16777216")).unwrap();
     leader.node().set_peer(2, &network.node().address()).unwrap();
     let (follower, _healthy) =
@@ -194,10 +189,9 @@ async fn follower_that_hangs_inside_probe_does_not_make_leader_read_purged_entri
     follower.confirm(&part);
     follower.flush().await;
     write(&leader, 1).await;
-    // The alpha sends the snapshot, so only the commit can follow. openraft 0.10.2 first probes behind what it has
-    // purged.
+    // openraft probes behind what it has purged.
     let next = ended(follower.messages.recv()).await.unwrap();
-    let probes = !cfg!(feature = "alpha") && next.index == last;
+    let probes = next.index == last;
     assert!(next.entries.is_empty() || (probes && next.entries[0].index == last + 1), "{}", next.index);
 }
 

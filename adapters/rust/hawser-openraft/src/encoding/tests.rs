@@ -1,0 +1,266 @@
+//! Tests which values get which form. A member of 0.3.5 writes and reads with rmp_serde.
+
+use super::{decode, decode_first, encode, encode_within, read, write, Value};
+use serde::de::DeserializeOwned;
+use serde::ser::SerializeSeq;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_json::{json, Value as Json};
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::fmt::Debug;
+use std::net::{IpAddr, Ipv4Addr};
+
+fn sent_as<T: DeserializeOwned>(value: impl Value) -> std::io::Result<T> {
+    decode(&encode(&value)?)
+}
+
+/// Checks that a value has the bytes of rmp_serde, and also survives in the exact form.
+#[track_caller]
+fn expect_plain<T: Value + PartialEq + Debug>(value: T) {
+    let bytes = encode(&value).unwrap();
+    assert_eq!(bytes, rmp_serde::to_vec_named(&value).unwrap());
+    assert_eq!(decode::<T>(&bytes).unwrap(), value);
+    expect_exact((value, Some(())));
+}
+
+/// Checks that a value arrives unchanged, and that rmp_serde refuses it.
+#[track_caller]
+fn expect_exact<T: Value + PartialEq + Debug>(value: T) {
+    let bytes = encode(&value).unwrap();
+    assert_eq!(decode::<T>(&bytes).unwrap(), value);
+    assert!(rmp_serde::from_slice::<T>(&bytes).is_err());
+}
+
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+struct Unit;
+
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+struct Newtype<T>(T);
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct Field<T> {
+    value: T,
+}
+
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+struct Flattened<T> {
+    #[serde(flatten)]
+    inner: Field<T>,
+}
+
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+enum External<T> {
+    Unit,
+    Newtype(T),
+    Tuple(u8, T),
+    Struct { value: T },
+}
+
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "type")]
+enum Tagged<T> {
+    Struct { value: T },
+}
+
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "type", content = "content")]
+enum Adjacent<T> {
+    Newtype(T),
+}
+
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+#[serde(untagged)]
+enum Untagged<A, B> {
+    First(A),
+    Second(B),
+}
+
+/// Calls `$expect` with a value inside each kind of type.
+macro_rules! in_each_container {
+    ($expect:ident, $value:expr) => {
+        $expect($value);
+        $expect(Newtype($value));
+        $expect(Field { value: $value });
+        $expect(Flattened { inner: Field { value: $value } });
+        $expect([External::Unit, External::Newtype($value), External::Tuple(1, $value)]);
+        $expect(External::Struct { value: $value });
+        $expect(Tagged::Struct { value: $value });
+        $expect(Adjacent::Newtype($value));
+        $expect(Untagged::<bool, _>::Second(Field { value: $value }));
+        $expect(BTreeMap::from_iter((0..20).map(|key| (key, $value))));
+    };
+}
+
+#[test]
+fn some_of_nil_survives_in_each_container() {
+    in_each_container!(expect_exact, Some(None::<String>));
+    in_each_container!(expect_exact, Some(Json::Null));
+    expect_exact(Some(()));
+    expect_exact(Some(Newtype(())));
+    expect_exact(Some(Box::new(None::<u8>)));
+    expect_exact(vec![None, Some(None), Some(Some(None)), Some(Some(Some(())))]);
+    expect_exact(BTreeMap::from([(None, 1), (Some(None), 2), (Some(Some(3)), 3)]));
+    expect_exact(HashSet::from([None, Some(None), Some(Some(3))]));
+    expect_exact(HashMap::<_, _>::from_iter((0..50).map(|key| (key, Some((key % 7 > 0).then_some(key))))));
+}
+
+#[test]
+fn ordinary_values_keep_their_bytes() {
+    in_each_container!(expect_plain, Some(Some(0xc1_u8)));
+    expect_plain((None::<Option<u8>>, (), Unit, Some(Unit), true, 'ü', 1.5_f32, -2.5_f64));
+    expect_plain((u128::MAX, i128::MIN, IpAddr::from(Ipv4Addr::LOCALHOST)));
+    expect_plain(json!({ "null": null, "list": [1, -1, 0.5, "text", [null]] }));
+    expect_plain(Vec::from_iter((0..64).map(|bits| (1_u64 << bits, -1_i64 << bits))));
+    for length in [0, 15, 16, 31, 32, 255, 256, 65535, 65536] {
+        let map = BTreeMap::from_iter((0..length).map(|key| (key.to_string(), ())));
+        expect_plain(("x".repeat(length), vec![0xc1_u8; length], map));
+    }
+}
+
+#[test]
+fn map_of_unknown_length_keeps_its_bytes() {
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    struct Open {
+        #[serde(flatten)]
+        fields: BTreeMap<String, usize>,
+    }
+    for length in [0, 15, 16, 65536] {
+        expect_plain((1, Open { fields: (0..length).map(|key| (key.to_string(), key)).collect() }, 2));
+    }
+}
+
+/// The usual way to keep `Some(None)` in JSON. Its `Deserialize` reads one `Option` less than its `Serialize` writes.
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+#[serde(bound(deserialize = "T: Deserialize<'de>"))]
+struct Patch<T> {
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "present")]
+    change: Option<T>,
+}
+
+fn present<'de, D: Deserializer<'de>, T: Deserialize<'de>>(from: D) -> Result<Option<T>, D::Error> {
+    T::deserialize(from).map(Some)
+}
+
+#[test]
+fn field_that_keeps_its_some_itself_gets_no_mark() {
+    in_each_container!(expect_plain, Patch { change: Some(None::<u8>) });
+    expect_plain(Patch { change: Some(None::<Json>) });
+    expect_exact((Patch { change: Some(None::<Json>) }, Field { value: Some(None::<Json>) }));
+    expect_exact(Patch { change: Some(Some(Json::Null)) });
+    expect_exact(Patch { change: Some(Some(None::<u8>)) });
+}
+
+#[test]
+fn values_that_serde_buffers_survive() {
+    let address = Ipv4Addr::LOCALHOST;
+    expect_exact(Tagged::Struct { value: address });
+    expect_exact(Flattened { inner: Field { value: IpAddr::from(address) } });
+    expect_exact(Untagged::<_, Vec<u8>>::First(address));
+    expect_exact(Untagged::<Vec<u8>, _>::Second(Unit));
+    expect_exact((Tagged::Struct { value: address }, Patch { change: Some(None::<u8>) }, Some(Unit)));
+}
+
+/// docs/openraft.md lists these limits.
+#[test]
+fn values_that_serde_cannot_read_are_refused() {
+    assert!(encode(&Tagged::Struct { value: 1_u128 }).is_err());
+    assert!(encode(&Untagged::<_, String>::First(1_u128)).is_err());
+    assert!(sent_as::<u32>(1_u64 << 32).is_err());
+}
+
+#[test]
+fn skipped_fields_do_not_stop_a_value() {
+    #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+    struct Skips {
+        #[serde(skip)]
+        cache: Option<()>,
+        #[serde(skip_deserializing)]
+        origin: Option<Ipv4Addr>,
+        value: Option<()>,
+    }
+    let sent = Skips { cache: Some(()), origin: Some(Ipv4Addr::LOCALHOST), value: Some(()) };
+    assert_eq!(sent_as::<Skips>(sent).unwrap(), Skips { value: Some(()), ..Skips::default() });
+}
+
+#[test]
+fn added_field_shifts_no_other() {
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    struct After {
+        owner: Option<Option<u8>>,
+        value: u8,
+    }
+    assert_eq!(sent_as::<After>(Field { value: 7 }).unwrap(), After { owner: None, value: 7 });
+    for owner in [Some(Some(1)), Some(None)] {
+        assert_eq!(sent_as::<Field<u8>>(After { owner, value: 7 }).unwrap(), Field { value: 7 });
+    }
+}
+
+#[test]
+fn values_of_both_forms_follow_each_other() {
+    let (values, mut bytes) = ([Some(None), None, Some(Some(1)), Some(None)], Vec::new());
+    values.iter().for_each(|value| write(&mut bytes, value).unwrap());
+    let mut rest = &bytes[..];
+    assert_eq!(values.map(|_| read::<Option<Option<u8>>>(&mut rest).unwrap()), values);
+    assert!(rest.is_empty());
+}
+
+#[test]
+fn limit_counts_marks_and_headers() {
+    let value = Flattened { inner: Field { value: Some(()) } };
+    let length = encode(&value).unwrap().len();
+    for bytes_max in 0..length + 2 {
+        assert_eq!(encode_within(&value, bytes_max).unwrap().is_some(), bytes_max >= length, "{bytes_max}");
+    }
+}
+
+#[test]
+fn cut_or_deep_input_is_an_error() {
+    let bytes = encode(&(Some(()), "text".to_string(), u64::MAX, External::Newtype(0.5))).unwrap();
+    for length in 0..bytes.len() {
+        assert!(decode_first::<Json>(&bytes[..length]).is_err(), "{length}");
+    }
+    // A debug build needs more than the stack of a test for the allowed depth.
+    let decode = || [0xc1, 0x91].map(|marker| decode::<Json>(&[marker; 100_000]).unwrap_err().to_string());
+    let errors = std::thread::Builder::new().stack_size(16 << 20).spawn(decode).unwrap().join().unwrap();
+    assert!(errors.iter().all(|error| error.contains("depth limit")), "{errors:?}");
+}
+
+#[test]
+fn type_that_borrows_a_string_is_decoded() {
+    #[derive(Debug, PartialEq, Serialize)]
+    struct Name(String);
+    impl<'de> Deserialize<'de> for Name {
+        fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+            <&str>::deserialize(from).map(|name| Name(name.into()))
+        }
+    }
+    expect_plain(Name("orders".into()));
+}
+
+#[test]
+fn wrong_declared_length_is_refused() {
+    #[derive(Deserialize)]
+    struct Short;
+    impl Serialize for Short {
+        fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+            to.serialize_seq(Some(1))?.end()
+        }
+    }
+    assert!(encode(&Short).unwrap_err().to_string().contains("wrong length"));
+}
+
+#[test]
+fn error_quotes_no_control_character() {
+    let error = sent_as::<External<u8>>("a\n\x1b[2J".to_string()).unwrap_err().to_string();
+    assert!(error.contains("a??[2J"), "{error:?}");
+}
+
+#[test]
+fn panic_in_deserialize_is_error() {
+    struct Panics;
+    impl<'de> Deserialize<'de> for Panics {
+        fn deserialize<D: Deserializer<'de>>(_: D) -> Result<Self, D::Error> {
+            panic!("a bug in the application");
+        }
+    }
+    assert!(sent_as::<Panics>(()).is_err());
+}
