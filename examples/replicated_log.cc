@@ -189,7 +189,7 @@ class Follower : public Replica {
   void OnMessage(NodeId, hawser::GroupId, const MessageView& message,
                  hawser::Lease lease) override {
     if (message.type != MessageType::kApp) return;
-    hawser::OwnedMessage owned(message, std::move(lease));  // `message` ends with this call.
+    hawser::OwnedMessage owned(message, std::move(lease));
     const std::lock_guard<std::mutex> lock(mutex_);
     inbox_.push_back(std::move(owned));
   }

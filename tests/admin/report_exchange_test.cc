@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "tests/integration/admin_pair.h"
 #include "tests/support/wait_until.h"
+#include "transport/internal/adapter_api.h"
 
 namespace hawser::admin {
 namespace {
@@ -62,7 +63,7 @@ class ReportExchangeTest : public ::testing::Test {
     NodeReport report;
     report.set_node(2);
     report.set_admin_address(address);
-    pair_.b->ShareStatus(report.SerializeAsString());
+    AdapterApi(pair_.b.get()).ShareStatus(report.SerializeAsString());
     ASSERT_TRUE(WaitUntil([&] { return Read(pair_.a.get(), 2).admin_address() == address; }));
   }
   // Returns what node 1 knows about node 2 at `now_ms`, after its requests have ended.
@@ -96,7 +97,7 @@ TEST_F(ReportExchangeTest, ControlCharactersInTheReportOfAPeerAreReplaced) {
   report.set_alarm("a\x1b[31m");
   report.set_version("1\n");
   report.mutable_application()->set_text("\rleader");
-  pair_.b->ShareStatus(report.SerializeAsString());
+  AdapterApi(pair_.b.get()).ShareStatus(report.SerializeAsString());
   ASSERT_TRUE(WaitUntil([&] { return Read(pair_.a.get(), 2).alarm() == report.alarm(); }));
   report = PeerAt(10000).report();
   EXPECT_EQ(report.alarm(), "a?[31m");

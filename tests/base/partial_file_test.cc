@@ -3,76 +3,84 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <filesystem>
+#include <string>
+
 #include "tests/support/test_directory.h"
 
 namespace hawser {
 namespace {
 
+using ::testing::Contains;
 using ::testing::ElementsAre;
+using ::testing::HasSubstr;
 using ::testing::SizeIs;
 
-TEST(PartialFileTest, FileAppearsWhenItIsPublished) {
+// Publishes `file`, and returns its name.
+std::string Publish(PartialFile* file) {
+  return std::filesystem::path(file->Publish().value()).filename();
+}
+
+TEST(PartialFileTest, PrivateFileGetsItsNameWhenItIsPublished) {
   const TestDirectory directory;
-  directory.Write("a", "old");
   PartialFile file;
-  ASSERT_TRUE(file.Create(directory.Path("a")).ok());
+  ASSERT_TRUE(file.Create(directory.Path("")).ok());
   ASSERT_TRUE(file.Write("new").ok());
-  EXPECT_EQ(directory.Read("a"), "old");
-  ASSERT_TRUE(file.Publish().ok());
+  EXPECT_THAT(directory.Names(), ElementsAre(HasSubstr(".partial")));
+  const std::string name = Publish(&file);
   EXPECT_FALSE(file.is_open());
-  EXPECT_EQ(directory.Read("a"), "new");
-  EXPECT_THAT(directory.Names(), ElementsAre("a"));
+  EXPECT_EQ(directory.Read(name), "new");
+  EXPECT_THAT(directory.Names(), ElementsAre(name));
+  EXPECT_EQ(std::filesystem::status(directory.Path(name)).permissions(),
+            std::filesystem::perms::owner_read | std::filesystem::perms::owner_write);
 }
 
 TEST(PartialFileTest, UnpublishedFileIsRemoved) {
   const TestDirectory directory;
   {
     PartialFile file;
-    ASSERT_TRUE(file.Create(directory.Path("a")).ok());
+    ASSERT_TRUE(file.Create(directory.Path("")).ok());
     EXPECT_THAT(directory.Names(), SizeIs(1));
   }
   EXPECT_THAT(directory.Names(), ElementsAre());
 }
 
-TEST(PartialFileTest, WritersOfOnePathHaveFilesOfTheirOwn) {
+TEST(PartialFileTest, WritersOfOneDirectoryHaveFilesOfTheirOwn) {
   const TestDirectory directory;
   PartialFile first;
   PartialFile second;
-  ASSERT_TRUE(first.Create(directory.Path("a")).ok());
+  ASSERT_TRUE(first.Create(directory.Path("")).ok());
   ASSERT_TRUE(first.Write("first").ok());
-  ASSERT_TRUE(second.Create(directory.Path("a")).ok());
+  ASSERT_TRUE(second.Create(directory.Path("")).ok());
   ASSERT_TRUE(second.Write("sec").ok());
-  ASSERT_TRUE(first.Publish().ok());
-  EXPECT_EQ(directory.Read("a"), "first");
+  const std::string first_name = Publish(&first);
   ASSERT_TRUE(second.Write("ond").ok());
-  ASSERT_TRUE(second.Publish().ok());
-  EXPECT_EQ(directory.Read("a"), "second");
+  EXPECT_EQ(directory.Read(Publish(&second)), "second");
+  EXPECT_EQ(directory.Read(first_name), "first");
 }
 
 TEST(PartialFileTest, OnlyLeftoversOfDeadWritersAreRemoved) {
   const TestDirectory directory;
-  // The names of this build and of earlier ones.
-  directory.Write("a.partial", "left");
-  directory.Write("a.partial-hawser-Ab3dE6", "left");
-  // Files of others.
-  directory.Write("a.partial.backup", "keep");
-  directory.Write("b.partial", "keep");
+  directory.Write("hawser-snapshot-01.partial-hawser", "left");
+  const char* const kept[] = {"hawser-snapshot-02", "a.partial", "a.partial-hawser"};
+  for (const char* name : kept) directory.Write(name, "keep");
   PartialFile living;
-  ASSERT_TRUE(living.Create(directory.Path("a")).ok());
+  ASSERT_TRUE(living.Create(directory.Path("")).ok());
   PartialFile file;
-  ASSERT_TRUE(file.Create(directory.Path("a")).ok());
-  EXPECT_THAT(directory.Names(), SizeIs(4));
+  ASSERT_TRUE(file.Create(directory.Path("")).ok());
   ASSERT_TRUE(living.Publish().ok());
   ASSERT_TRUE(file.Publish().ok());
-  EXPECT_THAT(directory.Names(), ElementsAre("a", "a.partial.backup", "b.partial"));
+  EXPECT_THAT(directory.Names(), SizeIs(5));
+  for (const char* name : kept) EXPECT_THAT(directory.Names(), Contains(name));
 }
 
 TEST(PartialFileTest, MissingDirectoryIsAnError) {
   const TestDirectory directory;
   PartialFile file;
-  const absl::Status status = file.Create(directory.Path("missing/a"));
-  EXPECT_EQ(status.message(),
-            "cannot create " + directory.Path("missing/a") + ": No such file or directory");
+  EXPECT_EQ(
+      file.Create(directory.Path("missing")).message(),
+      "cannot create a new file in " + directory.Path("missing") + ": No such file or directory");
+  EXPECT_TRUE(absl::IsInvalidArgument(file.Create("")));
 }
 
 }  // namespace

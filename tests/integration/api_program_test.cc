@@ -27,6 +27,7 @@
 #include "tests/integration/api_program_faults.h"
 #include "tests/integration/api_program_threads.h"
 #include "tests/integration/tested_link.h"
+#include "tests/support/store_at.h"
 #include "transport/content_io.h"
 
 namespace hawser {
@@ -80,7 +81,7 @@ class FileFaultTest : public ::testing::TestWithParam<FileCall> {};
 absl::Status CopyFile(const std::string& from, const std::string& to) {
   WorkQueue work;
   const std::unique_ptr<ContentReader> reader = ReadFile(from, work.executor());
-  const std::unique_ptr<ContentWriter> writer = WriteFile(to, work.executor());
+  const std::unique_ptr<ContentWriter> writer = StoreAt(to, work.executor());
   absl::StatusOr<ContentSegment> segment = absl::UnknownError("no response");
   reader->Read([&](absl::StatusOr<ContentSegment> result) { segment = std::move(result); });
   work.RunAll();
@@ -103,7 +104,7 @@ TEST_P(FileFaultTest, FailedCallIsReportedAndLeavesNoFile) {
   std::ofstream(from) << "content";
   FailNext(GetParam());
   EXPECT_FALSE(CopyFile(from, to).ok());
-  EXPECT_FALSE(std::filesystem::exists(to));
+  EXPECT_EQ(std::distance(std::filesystem::directory_iterator(directory), {}), 1);
   EXPECT_TRUE(CopyFile(from, to).ok()) << "the fault must end with the failed call";
   EXPECT_TRUE(std::filesystem::exists(to));
   std::filesystem::remove_all(directory);

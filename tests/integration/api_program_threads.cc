@@ -25,6 +25,7 @@
 #include "tests/support/test_certificates.h"
 #include "tests/support/wait_until.h"
 #include "transport/content_io.h"
+#include "transport/internal/adapter_api.h"
 #include "transport/transport.h"
 
 namespace hawser {
@@ -304,7 +305,7 @@ void ActingNode::Act() {
     } else if (what < 88) {
       CallAs(Inside::kSendOrCancel, [this] { transport_->Cancel(last_call_); });
     } else if (what < 92) {
-      transport_->SendTogether([this] { SendMessages(); });
+      AdapterApi(&*transport_).SendTogether([this] { SendMessages(); });
     } else {
       Command();
     }
@@ -403,7 +404,7 @@ void ActingNode::Command() {
       return transport_->PinLink(to, dice.Percent(30) ? LinkKind::kGrpc : TestedLink())
           .IgnoreError();
     case 3:
-      return transport_->ShareStatus("status");
+      return AdapterApi(&*transport_).ShareStatus("status");
     case 4:
       return transport_->Wake();
     case 5:
@@ -411,7 +412,7 @@ void ActingNode::Command() {
     case 6:
       return transport_->SetPeerOnDemand(to, addresses).IgnoreError();
     case 7:
-      return transport_->RejectMessage();
+      return AdapterApi(&*transport_).RejectMessage();
     case 8:
       transport_->DrainPeer(to).IgnoreError();
       return transport_->UpdatePeer(to, addresses).IgnoreError();

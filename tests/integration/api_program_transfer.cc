@@ -20,9 +20,6 @@
 namespace hawser {
 namespace {
 
-// The number of paths to which the writers of one node write.
-constexpr uint32_t kPaths = 2;
-
 // Returns nothing if the process has no descriptor for the file.
 std::optional<std::string> ReadAll(const std::string& path) {
   std::string bytes(std::filesystem::file_size(path), '\0');
@@ -91,15 +88,18 @@ std::unique_ptr<ContentWriter> TransferMaker::Writer(const TransferPlan& plan, N
                          std::move(done)(absl::OkStatus());
                        });
   }
-  const std::string path = absl::StrCat(directory_, "/node", node, ".", choice % kPaths);
-  return WriteFile(path, executor_, [=](ContentWriter::Done done) {
-    const std::optional<std::string> content = ReadAll(path);
-    if (!content) return std::move(done)(absl::ResourceExhaustedError("no descriptor"));
-    EXPECT_TRUE(content == expected) << path << " has " << content->size() << " bytes instead of "
-                                     << expected.size() << ", or other bytes";
-    ++*stored;
-    std::move(done)(absl::OkStatus());
-  });
+  return WriteNewFile(directory_, executor_,
+                      [=](const std::string& path, ContentWriter::Done done) {
+                        const std::optional<std::string> content = ReadAll(path);
+                        unlink(path.c_str());
+                        if (!content)
+                          return std::move(done)(absl::ResourceExhaustedError("no descriptor"));
+                        EXPECT_TRUE(content == expected)
+                            << path << " has " << content->size() << " bytes instead of "
+                            << expected.size() << ", or other bytes";
+                        ++*stored;
+                        std::move(done)(absl::OkStatus());
+                      });
 }
 
 void TransferMaker::CheckLeftovers() const {
@@ -109,7 +109,7 @@ void TransferMaker::CheckLeftovers() const {
   }
   for (const auto& entry : std::filesystem::directory_iterator(directory_)) {
     const std::string name = entry.path().filename();
-    EXPECT_EQ(name.find("partial"), std::string::npos) << name << " was not removed";
+    EXPECT_EQ(name.find("hawser-snapshot"), std::string::npos) << name << " was not removed";
   }
 }
 

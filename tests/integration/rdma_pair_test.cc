@@ -18,6 +18,16 @@
 namespace hawser {
 namespace {
 
+// Returns a Hold that frees `buffer`, for one message.
+Hold FreeWhenSent(PayloadPool* pool, char* buffer) {
+  using Held = std::pair<PayloadPool*, char*>;
+  return {[](void* argument) {
+            const std::unique_ptr<Held> held(static_cast<Held*>(argument));
+            held->first->Free(held->second);
+          },
+          new Held(pool, buffer)};
+}
+
 class RdmaPairTest : public RdmaFixture {
  protected:
   void Open(const Options& first, const Options& second) {
@@ -135,7 +145,7 @@ TEST_F(RdmaPairTest, PayloadIsSentWithoutCopy) {
     MessageView append = whole.view();
     append.entries = absl::MakeConstSpan(&entry, 1);
     held += from_pool ? 0 : 1;
-    ASSERT_EQ(a_->Send(2, 0, append, from_pool ? pool->HoldFor(buffer.data()) : holds.Next()),
+    ASSERT_EQ(a_->Send(2, 0, append, from_pool ? FreeWhenSent(pool, buffer.data()) : holds.Next()),
               SendResult::kAccepted);
     // Switches links while payloads are in flight.
     ASSERT_TRUE(i != 90 || a_->PinLink(2, LinkKind::kGrpc).ok());
@@ -155,7 +165,7 @@ TEST_F(RdmaPairTest, PayloadIsSentWithoutCopy) {
   EntryView entry;
   entry.data = absl::string_view(last.data(), last.size());
   append.entries = absl::MakeConstSpan(&entry, 1);
-  ASSERT_EQ(a_->Send(2, 0, append, pool->HoldFor(last.data())), SendResult::kAccepted);
+  ASSERT_EQ(a_->Send(2, 0, append, FreeWhenSent(pool, last.data())), SendResult::kAccepted);
   a_->Stop(absl::ZeroDuration());
   a_.reset();
 }

@@ -24,6 +24,7 @@
 #include "tests/integration/threads_fixture.h"
 #include "tests/support/wait_until.h"
 #include "transport/content_io.h"
+#include "transport/internal/adapter_api.h"
 
 namespace hawser {
 namespace {
@@ -435,7 +436,7 @@ TEST_F(SharedLoopTest, CallbackInsideTheDestructorCanCallWake) {
 
 TEST_F(SharedLoopTest, MethodsForOtherEventLoopsDoNothing) {
   TakeLoop();
-  EXPECT_FALSE(a_->SendTogether([] { FAIL() << "this could run callbacks"; }));
+  EXPECT_FALSE(AdapterApi(a_.get()).SendTogether([] { FAIL() << "this could run callbacks"; }));
   EXPECT_FALSE(a_->PollOnce());
   EXPECT_EQ(a_->WaitFd(), -1);
 }

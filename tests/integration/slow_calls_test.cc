@@ -18,6 +18,7 @@
 #include "base/log.h"
 #include "base/one_thread.h"
 #include "tests/support/recording_raft.h"
+#include "tests/support/store_at.h"
 #include "tests/support/test_certificates.h"
 #include "tests/support/test_directory.h"
 #include "tests/support/test_messages.h"
@@ -40,7 +41,7 @@ class Raft : public RecordingRaft {
   }
   std::unique_ptr<ContentWriter> OnSnapshot(NodeId /*from*/, GroupId /*group*/,
                                             const MessageView& /*message*/) override {
-    return WriteFile(snapshot, disk.executor());
+    return StoreAt(snapshot, disk.executor());
   }
 
   Transport* transport = nullptr;

@@ -19,6 +19,7 @@
 #include "tests/integration/threads_fixture.h"
 #include "tests/support/recording_raft.h"
 #include "tests/support/test_messages.h"
+#include "transport/internal/adapter_api.h"
 #include "transport/transport.h"
 
 namespace hawser {
@@ -244,11 +245,11 @@ TEST_F(ThreadsTest, PollModeIsDrivenByApplication) {
 TEST_F(ThreadsTest, MessagesSentTogetherNeedNoPoll) {
   Open(LoopMode::kPoll);
   PollUntilUp();
-  EXPECT_TRUE(a_->SendTogether([&] { SendAll(a_.get(), 0, 20, &holds_); }));
+  EXPECT_TRUE(AdapterApi(a_.get()).SendTogether([&] { SendAll(a_.get(), 0, 20, &holds_); }));
   EXPECT_TRUE(raft_b_.WaitFor([&](const Recorded& seen) { return seen.messages.size() == 20; }));
-  EXPECT_FALSE(b_->SendTogether([] { FAIL() << "in LoopMode::kThread"; }));
+  EXPECT_FALSE(AdapterApi(b_.get()).SendTogether([] { FAIL() << "in LoopMode::kThread"; }));
   a_->Stop(absl::ZeroDuration());
-  EXPECT_FALSE(a_->SendTogether([] { FAIL() << "after Stop"; }));
+  EXPECT_FALSE(AdapterApi(a_.get()).SendTogether([] { FAIL() << "after Stop"; }));
 }
 
 TEST_F(ThreadsTest, MessagesSentTogetherByManyThreadsArriveInOrder) {
@@ -265,7 +266,7 @@ TEST_F(ThreadsTest, MessagesSentTogetherByManyThreadsArriveInOrder) {
                       SendResult::kAccepted);
           }
         };
-        if (!a_->SendTogether(send)) send();
+        if (!AdapterApi(a_.get()).SendTogether(send)) send();
       }
     });
   }
@@ -290,12 +291,13 @@ TEST_F(ThreadsTest, PollOnceDoesNotWaitForASenderButGetsItsTurn) {
     std::thread([&] { EXPECT_FALSE(a_->PollOnce()); }).join();
   };
   for (int missed = 0; missed < 2; ++missed) {
-    EXPECT_TRUE(a_->SendTogether(miss_turn));
+    EXPECT_TRUE(AdapterApi(a_.get()).SendTogether(miss_turn));
     EXPECT_EQ(epoll_wait(epoll, &event, 1, 0), 1);
   }
-  EXPECT_FALSE(a_->SendTogether([] {})) << "senders stay out after two missed turns";
+  EXPECT_FALSE(AdapterApi(a_.get()).SendTogether([] {}))
+      << "senders stay out after two missed turns";
   a_->PollOnce();
-  EXPECT_TRUE(a_->SendTogether([] {}));
+  EXPECT_TRUE(AdapterApi(a_.get()).SendTogether([] {}));
   close(epoll);
 }
 
@@ -304,7 +306,7 @@ TEST_F(ThreadsTest, PollOnceNeverWaitsForAPausedSenderAndPollSleeps) {
   ASSERT_GE(a_->WaitFd(), 0);
   std::thread poller;
   int64_t poll_cpu_ms = -1;
-  EXPECT_TRUE(a_->SendTogether([&] {
+  EXPECT_TRUE(AdapterApi(a_.get()).SendTogether([&] {
     std::thread([&] {
       for (int i = 0; i < 10; ++i) {
         EXPECT_FALSE(a_->PollOnce());

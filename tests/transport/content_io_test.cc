@@ -10,7 +10,6 @@
 
 #include <atomic>
 #include <chrono>
-#include <deque>
 #include <filesystem>
 #include <functional>
 #include <future>
@@ -23,6 +22,7 @@
 
 #include "base/mutex.h"
 #include "base/one_thread.h"
+#include "tests/support/store_at.h"
 #include "tests/support/test_directory.h"
 #include "tests/support/wait_until.h"
 
@@ -74,6 +74,25 @@ absl::Status Finish(ContentWriter* writer) {
   absl::Status status = absl::InternalError("no result");
   writer->Finish([&](absl::Status result) { status = std::move(result); });
   return status;
+}
+
+// Finishes `writer`, whose result can come from another thread.
+std::future<absl::Status> StartFinish(ContentWriter* writer) {
+  std::promise<absl::Status> promise;
+  std::future<absl::Status> future = promise.get_future();
+  writer->Finish([promise = std::move(promise)](absl::Status status) mutable {
+    promise.set_value(std::move(status));
+  });
+  return future;
+}
+
+// Returns the end of a pipe from which `content` can be read, and whose writer has gone.
+int PipeWith(absl::string_view content) {
+  int ends[2];
+  EXPECT_EQ(pipe2(ends, O_CLOEXEC), 0);
+  EXPECT_EQ(write(ends[1], content.data(), content.size()), static_cast<ssize_t>(content.size()));
+  close(ends[1]);
+  return ends[0];
 }
 
 std::string Content(size_t bytes) {
@@ -172,14 +191,16 @@ TEST_F(ReadFileTest, FileThatChangesBeforeTheFirstReadIsAnError) {
   EXPECT_THAT(ReadAll(std::move(rewritten)).status().ToString(), HasSubstr("transfer waited"));
 }
 
-TEST_F(ReadFileTest, DescriptorIsReadFromItsOffset) {
+TEST_F(ReadFileTest, DescriptorWithASizeIsReadFromItsOffset) {
+  const uint64_t bytes = content_.size() - 1000;
   const int fd = Open();
   ASSERT_EQ(lseek(fd, 1000, SEEK_SET), 1000);
   const int same_file = dup(fd);
   std::string second;
   // Both descriptors share their offset.
-  const absl::StatusOr<std::string> first = ReadAll(
-      ReadDescriptor(fd, &RunNow), [&] { second = *ReadAll(ReadDescriptor(same_file, &RunNow)); });
+  const absl::StatusOr<std::string> first = ReadAll(ReadDescriptor(fd, &RunNow, bytes), [&] {
+    second = *ReadAll(ReadDescriptor(same_file, &RunNow, bytes));
+  });
   EXPECT_TRUE(*first == content_.substr(1000));
   EXPECT_TRUE(second == content_.substr(1000));
   EXPECT_EQ(fcntl(fd, F_GETFD), -1) << "the descriptor was not closed";
@@ -189,16 +210,33 @@ TEST_F(ReadFileTest, InvalidDescriptorIsAnError) {
   EXPECT_FALSE(ReadAll(ReadDescriptor(-1, &RunNow)).ok());
 }
 
+TEST_F(ReadFileTest, WithoutASizeOnlyARegularFileAtItsStartIsRead) {
+  const auto error = [](std::unique_ptr<ContentReader> reader) {
+    return ReadAll(std::move(reader)).status().ToString();
+  };
+  EXPECT_THAT(error(ReadDescriptor(PipeWith("half"), &RunNow)), HasSubstr("not a regular file"));
+  ASSERT_EQ(mkfifo(directory_.Path("fifo").c_str(), 0600), 0);
+  EXPECT_THAT(error(ReadFile(directory_.Path("fifo"), &RunNow)), HasSubstr("not a regular file"));
+  const int written = Open();
+  ASSERT_GT(lseek(written, 0, SEEK_END), 0);
+  EXPECT_THAT(error(ReadDescriptor(written, &RunNow)), HasSubstr("not at offset 0"));
+}
+
+TEST_F(ReadFileTest, PipeOfUnknownSizeNeedsItsConfirmation) {
+  const auto confirm = [](uint64_t bytes) {
+    return bytes == 7 ? absl::OkStatus() : absl::DataLossError("the writer has died");
+  };
+  EXPECT_EQ(*ReadAll(ReadUntilConfirmed(PipeWith("content"), confirm)), "content");
+  for (const char* part : {"", "con"}) {
+    EXPECT_EQ(ReadAll(ReadUntilConfirmed(PipeWith(part), confirm)).status(), confirm(0));
+  }
+}
+
 TEST_F(ReadFileTest, PipeMustHaveTheAnnouncedSize) {
-  const auto read = [](absl::string_view content, std::optional<uint64_t> announced) {
-    int ends[2];
-    EXPECT_EQ(pipe2(ends, O_CLOEXEC), 0);
-    EXPECT_EQ(write(ends[1], content.data(), content.size()), static_cast<ssize_t>(content.size()));
-    close(ends[1]);
-    return ReadAll(ReadDescriptor(ends[0], &RunNow, announced));
+  const auto read = [](absl::string_view content, uint64_t announced) {
+    return ReadAll(ReadDescriptor(PipeWith(content), &RunNow, announced));
   };
   EXPECT_EQ(*read("content", 7), "content");
-  EXPECT_EQ(*read("content", std::nullopt), "content");
   EXPECT_THAT(std::string(read("content", 8).status().message()),
               HasSubstr("has 7 instead of 8 bytes"));
   EXPECT_FALSE(read("content", 6).ok());
@@ -207,11 +245,9 @@ TEST_F(ReadFileTest, PipeMustHaveTheAnnouncedSize) {
 }
 
 TEST_F(ReadFileTest, SegmentsStateTheSizeOfTheContent) {
-  const int fd = Open();
-  ASSERT_EQ(lseek(fd, 1000, SEEK_SET), 1000);
-  const std::unique_ptr<ContentReader> file = ReadDescriptor(fd, &RunNow);
+  const std::unique_ptr<ContentReader> file = ReadDescriptor(Open(), &RunNow);
   const ContentSegment segment = *ReadOnce(file.get());
-  EXPECT_EQ(segment.total_bytes, content_.size() - 1000);
+  EXPECT_EQ(segment.total_bytes, content_.size());
   segment.hold.release(segment.hold.argument);
   EXPECT_EQ(ReadOnce(ReadMemory(content_, {}).get())->total_bytes, content_.size());
 }
@@ -229,7 +265,7 @@ TEST_F(ReadFileTest, EmptyPipeThatDoesNotBlockIsAwaited) {
     }
     close(ends[1]);
   });
-  EXPECT_EQ(ReadAll(ReadDescriptor(ends[0], &RunNow)).value_or("an error"), "xxxxx");
+  EXPECT_EQ(ReadAll(ReadDescriptor(ends[0], &RunNow, 5)).value_or("an error"), "xxxxx");
   writer.join();
 }
 
@@ -240,8 +276,9 @@ TEST_F(ReadFileTest, StalledPipesDoNotOccupyTheExecutor) {
   OneThread thread;
   // As in a transfer, the callback keeps the reader.
   const std::shared_ptr<ContentReader> readers[] = {
-      ReadDescriptor(ends[0], thread.executor()),
-      ReadFile(directory_.Path("no writer"), thread.executor())};
+      ReadDescriptor(ends[0], thread.executor(), 1),
+      ReadDescriptor(open(directory_.Path("no writer").c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC),
+                     thread.executor(), 1)};
   for (const std::shared_ptr<ContentReader>& reader : readers) {
     const auto cancelled = std::make_shared<std::atomic<bool>>(false);
     reader->Read([reader, cancelled](const absl::StatusOr<ContentSegment>& result) {
@@ -254,20 +291,20 @@ TEST_F(ReadFileTest, StalledPipesDoNotOccupyTheExecutor) {
   close(ends[1]);
 }
 
-TEST(WriteFileTest, ErrorOfTheDiskIsReportedToAllLaterCalls) {
+TEST(WriteNewFileTest, ErrorOfTheDiskIsReportedToAllLaterCalls) {
   const TestDirectory directory;
-  const std::unique_ptr<ContentWriter> writer = WriteFile(directory.Path("missing/a"), &RunNow);
+  const std::unique_ptr<ContentWriter> writer = StoreAt(directory.Path("missing/a"), &RunNow);
   Write(writer.get(), std::string(2 * kMiB, 'x')).IgnoreError();
   EXPECT_THAT(std::string(Write(writer.get(), "x").message()), HasSubstr("missing"));
   EXPECT_THAT(std::string(Finish(writer.get()).message()), HasSubstr("missing"));
 }
 
 // Removing a large file can take long, which the event loop must not wait for.
-TEST(WriteFileTest, UnfinishedFileIsRemovedOnTheExecutor) {
+TEST(WriteNewFileTest, UnfinishedFileIsRemovedOnTheExecutor) {
   const TestDirectory directory;
   std::vector<absl::AnyInvocable<void() &&>> work;
   std::unique_ptr<ContentWriter> writer =
-      WriteFile(directory.Path("a"), [&](auto added) { work.push_back(std::move(added)); });
+      StoreAt(directory.Path("a"), [&](auto added) { work.push_back(std::move(added)); });
   const auto run = [&] {
     for (auto& function : std::exchange(work, {})) std::move(function)();
   };
@@ -279,13 +316,13 @@ TEST(WriteFileTest, UnfinishedFileIsRemovedOnTheExecutor) {
   EXPECT_EQ(directory.Names().size(), 0u);
 }
 
-TEST(WriteFileTest, WritersOfOnePathDoNotMixTheirContent) {
+TEST(WriteNewFileTest, WritersOfOneDirectoryDoNotMixTheirContent) {
   const TestDirectory directory;
   const std::string first_content = Content(3 * kMiB);
   const std::string second_content(4 * kMiB, 'x');
   std::string installed;
   const auto new_writer = [&] {
-    return WriteFile(directory.Path("a"), &RunNow, [&](ContentWriter::Done done) {
+    return StoreAt(directory.Path("a"), &RunNow, [&](ContentWriter::Done done) {
       installed = directory.Read("a");
       std::move(done)(absl::OkStatus());
     });
@@ -304,50 +341,34 @@ TEST(WriteFileTest, WritersOfOnePathDoNotMixTheirContent) {
   EXPECT_THAT(directory.Names(), ElementsAre("a"));
 }
 
-// Returns a writer that has got all of `content`. Its result is ignored.
-std::unique_ptr<ContentWriter> WriteWhole(const std::string& path, absl::string_view content,
-                                          CallExecutor executor, FileFinished finished = nullptr) {
-  std::unique_ptr<ContentWriter> writer = WriteFile(path, std::move(executor), std::move(finished));
-  EXPECT_TRUE(Write(writer.get(), content).ok());
-  writer->Finish([](const absl::Status&) {});
-  return writer;
+TEST(WriteNewFileTest, RefusedContentIsRemovedAndChangesNoOtherFile) {
+  const TestDirectory directory;
+  directory.Write("snapshot", "current");
+  const std::unique_ptr<ContentWriter> writer = WriteNewFile(
+      directory.Path(""), &RunNow, [&](const std::string& path, ContentWriter::Done done) {
+        EXPECT_EQ(directory.Read(std::filesystem::path(path).filename()), "outdated");
+        std::move(done)(absl::AbortedError("not needed"));
+      });
+  ASSERT_TRUE(Write(writer.get(), "outdated").ok());
+  EXPECT_EQ(StartFinish(writer.get()).get(), absl::AbortedError("not needed"));
+  EXPECT_THAT(directory.Names(), ElementsAre("snapshot"));
+  EXPECT_EQ(directory.Read("snapshot"), "current");
 }
 
-TEST(WriteFileTest, FileIsNotReplacedUntilItsDoneIsCalledOrDestroyed) {
+TEST(WriteNewFileTest, FileThatIsBeingInstalledHoldsUpNoOtherWriter) {
   const TestDirectory directory;
-  std::deque<ContentWriter::Done> installing;
-  const auto install = [&](ContentWriter::Done done) { installing.push_back(std::move(done)); };
-  const auto first = WriteWhole(directory.Path("a"), "first", &RunNow, install);
-  const auto second = WriteWhole(directory.Path("./a"), "second", &RunNow, install);
-  const auto third = WriteWhole(directory.Path("a"), "third", &RunNow);
-  const auto other = WriteWhole(directory.Path("b"), "other", &RunNow);
-  EXPECT_EQ(directory.Read("b"), "other");
-  EXPECT_EQ(directory.Read("a"), "first");
-  std::move(installing.at(0))(absl::OkStatus());
-  EXPECT_EQ(directory.Read("a"), "second");
-  installing.at(1) = nullptr;
-  EXPECT_EQ(directory.Read("a"), "third");
-}
-
-TEST(WriteFileTest, FileIsNotReplacedUntilFinishedReturns) {
-  const TestDirectory directory;
-  std::unique_ptr<ContentWriter> second;
-  const auto first = WriteWhole(directory.Path("a"), "first", &RunNow, [&](auto done) {
-    std::move(done)(absl::OkStatus());
-    second = WriteWhole(directory.Path("a"), "second", &RunNow);
-    EXPECT_EQ(directory.Read("a"), "first");
-  });
-  EXPECT_EQ(directory.Read("a"), "second");
-}
-
-TEST(WriteFileTest, SlowWriterDoesNotReplaceContentThatWasCompleteLater) {
-  const TestDirectory directory;
-  std::vector<absl::AnyInvocable<void() &&>> work;
-  const auto first = WriteWhole(directory.Path("a"), "first",
-                                [&](auto added) { work.push_back(std::move(added)); });
-  const auto second = WriteWhole(directory.Path("a"), "second", &RunNow);
-  std::move(work.at(0))();
-  EXPECT_EQ(directory.Read("a"), "second");
+  std::vector<std::pair<std::filesystem::path, ContentWriter::Done>> installing;
+  for (const char* content : {"first", "second"}) {
+    const std::unique_ptr<ContentWriter> writer = WriteNewFile(
+        directory.Path(""), &RunNow, [&](const std::string& path, ContentWriter::Done done) {
+          installing.emplace_back(path, std::move(done));
+        });
+    ASSERT_TRUE(Write(writer.get(), content).ok());
+    writer->Finish([](const absl::Status&) {});
+  }
+  ASSERT_EQ(installing.size(), 2u);
+  EXPECT_EQ(directory.Read(installing[0].first.filename()), "first");
+  EXPECT_EQ(directory.Read(installing[1].first.filename()), "second");
 }
 
 size_t StackBytesOfThisThread() {
@@ -359,41 +380,37 @@ size_t StackBytesOfThisThread() {
   return bytes;
 }
 
-TEST(WriteFileTest, FinishedHasTheStackOfAnOrdinaryThread) {
+TEST(WriteNewFileTest, CallbackHasTheStackOfAnOrdinaryThread) {
   const TestDirectory directory;
   std::atomic<size_t> bytes{0};
-  const auto writer = WriteWhole(directory.Path("stack"), "content", nullptr,
-                                 [&](ContentWriter::Done) { bytes = StackBytesOfThisThread(); });
+  const auto writer = StoreAt(directory.Path("stack"), nullptr,
+                              [&](ContentWriter::Done) { bytes = StackBytesOfThisThread(); });
+  writer->Finish([](const absl::Status&) {});
   ASSERT_TRUE(WaitUntil([&] { return bytes > 0; }));
   EXPECT_GE(bytes, std::async(std::launch::async, &StackBytesOfThisThread).get());
 }
 
-TEST(WriteFileTest, UnfinishedFileIsRemoved) {
+TEST(WriteNewFileTest, UnfinishedFileIsRemoved) {
   const TestDirectory directory;
-  std::unique_ptr<ContentWriter> writer = WriteFile(directory.Path("a"), &RunNow);
+  std::unique_ptr<ContentWriter> writer = StoreAt(directory.Path("a"), &RunNow);
   ASSERT_TRUE(Write(writer.get(), Content(2 * kMiB)).ok());
   writer.reset();
   EXPECT_THAT(directory.Names(), ElementsAre());
 }
 
-TEST(WriteFileTest, WriterWithoutExecutorHasAThreadOfItsOwn) {
+TEST(WriteNewFileTest, WriterWithoutExecutorHasAThreadOfItsOwn) {
   const TestDirectory directory;
-  const std::unique_ptr<ContentWriter> writer = WriteFile(directory.Path("a"), nullptr);
+  const std::unique_ptr<ContentWriter> writer = StoreAt(directory.Path("a"), nullptr);
   ASSERT_TRUE(Write(writer.get(), "content").ok());
-  std::promise<absl::Status> promise;
-  std::future<absl::Status> finished = promise.get_future();
-  writer->Finish([promise = std::move(promise)](absl::Status status) mutable {
-    promise.set_value(std::move(status));
-  });
-  EXPECT_TRUE(finished.get().ok());
+  EXPECT_TRUE(StartFinish(writer.get()).get().ok());
   EXPECT_EQ(directory.Read("a"), "content");
 }
 
-TEST(WriteFileTest, SenderWaitsIfTooMuchIsUnwritten) {
+TEST(WriteNewFileTest, SenderWaitsIfTooMuchIsUnwritten) {
   const TestDirectory directory;
   std::vector<absl::AnyInvocable<void() &&>> work;
   const std::unique_ptr<ContentWriter> writer =
-      WriteFile(directory.Path("a"), [&](auto added) { work.push_back(std::move(added)); });
+      StoreAt(directory.Path("a"), [&](auto added) { work.push_back(std::move(added)); });
   const std::string content = Content(kMiB);
   int taken = 0;
   int written = 0;
@@ -407,11 +424,11 @@ TEST(WriteFileTest, SenderWaitsIfTooMuchIsUnwritten) {
 }
 
 // A writer of the application can pass on bytes that it has decompressed into its own buffer.
-TEST(WriteFileTest, BytesWithoutALeaseCanChangeAfterWrite) {
+TEST(WriteNewFileTest, BytesWithoutALeaseCanChangeAfterWrite) {
   const TestDirectory directory;
   std::vector<absl::AnyInvocable<void() &&>> work;
   const std::unique_ptr<ContentWriter> writer =
-      WriteFile(directory.Path("a"), [&](auto added) { work.push_back(std::move(added)); });
+      StoreAt(directory.Path("a"), [&](auto added) { work.push_back(std::move(added)); });
   std::string buffer = Content(4 * kMiB);
   writer->Write(buffer, {}, [](const absl::Status& status) { EXPECT_TRUE(status.ok()); });
   buffer.assign(buffer.size(), '-');
@@ -424,14 +441,14 @@ TEST(WriteFileTest, BytesWithoutALeaseCanChangeAfterWrite) {
 }
 
 // Reads, writes and releases memory on different threads, as a transport does.
-TEST(WriteFileTest, FileIsCopiedWithThreads) {
+TEST(WriteNewFileTest, FileIsCopiedWithThreads) {
   const TestDirectory directory;
   const std::string content = Content(20 * kMiB + 7);
   directory.Write("a", content);
   OneThread reads;
   OneThread writes;
   const std::unique_ptr<ContentReader> reader = ReadFile(directory.Path("a"), reads.executor());
-  const std::unique_ptr<ContentWriter> writer = WriteFile(directory.Path("b"), writes.executor());
+  const std::unique_ptr<ContentWriter> writer = StoreAt(directory.Path("b"), writes.executor());
   Mutex mu;
   CondVar changed;
   const auto await = [&](auto start) {
@@ -465,10 +482,10 @@ TEST(WriteFileTest, FileIsCopiedWithThreads) {
   EXPECT_TRUE(directory.Read("b") == content);
 }
 
-TEST(WriteFileTest, ExecutorThatDropsItsWorkIsAnError) {
+TEST(WriteNewFileTest, ExecutorThatDropsItsWorkIsAnError) {
   const TestDirectory directory;
   const auto drop = [](absl::AnyInvocable<void() &&> work) {};
-  const std::unique_ptr<ContentWriter> writer = WriteFile(directory.Path("a"), drop);
+  const std::unique_ptr<ContentWriter> writer = StoreAt(directory.Path("a"), drop);
   EXPECT_FALSE(Finish(writer.get()).ok());
   EXPECT_THAT(directory.Names(), ElementsAre());
 }

@@ -129,7 +129,8 @@ class HandedConnectionsTest : public ::testing::Test {
   }
   void Hand(uint64_t dial, Sockets ends) {
     if (const int earlier = last_socket_.exchange(dup(ends[0])); earlier >= 0) close(earlier);
-    b_.transport->AddConnection({0, ends[1], -1, ""}).IgnoreError();
+    b_.transport->AddConnection({0, ends[1], -1, accepted_address_, nullptr, proven_})
+        .IgnoreError();
     a_.transport->AddConnection({dial, ends[0], -1, dialed_address_}).IgnoreError();
   }
   // Connects node 1 to node 2 with the sockets of `pair`.
@@ -170,6 +171,8 @@ class HandedConnectionsTest : public ::testing::Test {
   }
 
   std::string dialed_address_;
+  std::string accepted_address_;
+  std::atomic<NodeId> proven_{0};  // Of the connections that node 2 accepts.
   std::atomic<int> last_socket_{-1};
   App b_{2};
   App a_{1};
@@ -183,6 +186,49 @@ TEST_F(HandedConnectionsTest, TcpSocketCarriesEntriesAndShowsItsPath) {
   EXPECT_TRUE(absl::StartsWith(b_.peer().links[0].remote_address, "127.0.0.1:"));
   EXPECT_GT(b_.peer().links[0].segments_sent, 0u);
   EXPECT_TRUE(absl::StrContains(a_.peer().rdma_text, "rdma_listen_address")) << a_.peer().rdma_text;
+}
+
+TEST_F(HandedConnectionsTest, ConnectionIsUsedOnlyByTheNodeThatHasProvenItsId) {
+  proven_ = 3;
+  a_.SetDial([this](const DialRequest& request) { Hand(request.id, TcpPair()); });
+  b_.Start(1, {});
+  a_.Start(2, {"app://second"});
+  ASSERT_TRUE(a_.GetsReason("the connection is of node 3, not of node 1"));
+  EXPECT_EQ(b_.peer().connects, 0u);
+  proven_ = 1;
+  ASSERT_TRUE(a_.transport->UpdatePeer(2, {"app://again"}).ok());
+  EXPECT_TRUE(a_.GetsUp() && b_.GetsUp());
+}
+
+TEST_F(HandedConnectionsTest, NodeWithTheDefaultPortRefusesConnectionsOfTheApplication) {
+  b_.options.listen_address = Options().listen_address;
+  b_.Start(1, {});
+  const Sockets ends = LocalPair();
+  for (const absl::Status& status : {b_.transport->AddPeer(3, {"app://third"}),
+                                     b_.transport->AddConnection({0, ends[0], -1, ""})}) {
+    EXPECT_TRUE(absl::StrContains(status.message(), "set listen_address")) << status;
+  }
+  EXPECT_TRUE(GetsClosed(ends[1]));
+}
+
+TEST_F(HandedConnectionsTest, LinkOnLoopbackHasNoChecksums) {
+  ASSERT_NO_FATAL_FAILURE(Connect(&TcpPair));
+  EXPECT_FALSE(a_.peer().checksums || b_.peer().checksums);
+}
+
+// The other node sees loopback, as it does behind a proxy.
+TEST_F(HandedConnectionsTest, LinkHasChecksumsIfTheDialingNodeSeesANetwork) {
+  dialed_address_ = "192.0.2.1:7000";
+  ASSERT_NO_FATAL_FAILURE(Connect(&TcpPair));
+  EXPECT_TRUE(a_.peer().checksums && b_.peer().checksums);
+  ExpectEntriesInBothDirections();
+}
+
+TEST_F(HandedConnectionsTest, LinkHasChecksumsIfTheAcceptingNodeSeesANetwork) {
+  accepted_address_ = "192.0.2.1:7000";
+  ASSERT_NO_FATAL_FAILURE(Connect(&TcpPair));
+  EXPECT_TRUE(a_.peer().checksums && b_.peer().checksums);
+  ExpectEntriesInBothDirections();
 }
 
 TEST_F(HandedConnectionsTest, SocketWithALowWaterMarkCarriesSmallFrames) {

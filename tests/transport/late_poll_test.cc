@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "tests/support/test_messages.h"
 #include "tests/support/wait_until.h"
+#include "transport/internal/adapter_api.h"
 #include "transport/node/watchdog.h"
 #include "transport/transport.h"
 
@@ -90,7 +91,7 @@ TEST_F(LatePollTest, NodeThatOnlySendsIsHeard) {
   const MessageView vote = TestMessage(MessageType::kVote);
   ASSERT_TRUE(WaitUntil([&] {
     for (int i = 0; i < 20; ++i) {
-      late_.transport->SendTogether([&] { late_.transport->Send(2, 0, vote); });
+      AdapterApi(late_.transport.get()).SendTogether([&] { late_.transport->Send(2, 0, vote); });
     }
     return peer_.silent.load();
   }));

@@ -72,16 +72,6 @@ TEST(PayloadPoolTest, FreedBufferIsReusedForTheSameSize) {
   pool.Free(smaller);
 }
 
-TEST(PayloadPoolTest, HoldFreesTheBuffer) {
-  PayloadPool pool;
-  char* const buffer = pool.Allocate(100).data();
-  const Hold hold = pool.HoldFor(buffer);
-  ASSERT_FALSE(hold.empty());
-  hold.release(hold.argument);
-  EXPECT_EQ(pool.Allocate(100).data(), buffer);
-  pool.Free(buffer);
-}
-
 TEST(PayloadPoolTest, BuffersComeFromTheArenaUntilItIsFull) {
   PayloadPool pool;
   const absl::Span<char> arena = pool.MakeArena(3 * 4096);
@@ -121,8 +111,7 @@ TEST(PayloadPoolTest, ThreadsNeverGetTheSameBuffer) {
         const absl::Span<char> buffer = pool.Allocate(4096);
         std::memset(buffer.data(), id, 64);
         for (int i = 0; i < 64; ++i) torn += buffer[i] != id;
-        const Hold hold = pool.HoldFor(buffer.data());
-        hold.release(hold.argument);
+        pool.Free(buffer.data());
       }
     });
   }
@@ -139,13 +128,10 @@ TEST(PayloadPoolDeathTest, DestroyingPoolBeforeItsBuffersAborts) {
       "outstanding_ == 0");
 }
 
-TEST(PayloadPoolDeathTest, SecondHoldOfOneBufferAbortsWhenItIsReleased) {
+TEST(PayloadPoolDeathTest, SecondFreeOfOneBufferAborts) {
   PayloadPool pool;
   char* const buffer = pool.Allocate(1).data();
-  const Hold first = pool.HoldFor(buffer);
-  const Hold second = pool.HoldFor(buffer);
-  first.release(first.argument);
-  EXPECT_DEATH(second.release(second.argument), "freed twice");
+  pool.Free(buffer);
   EXPECT_DEATH(pool.Free(buffer), "freed twice");
 }
 
@@ -154,7 +140,6 @@ TEST(PayloadPoolDeathTest, BufferOfAnotherPoolAborts) {
   PayloadPool other;
   char* const buffer = other.Allocate(1).data();
   EXPECT_DEATH(mine.Free(buffer), "pool == this");
-  EXPECT_DEATH(mine.HoldFor(buffer), "pool == this");
   other.Free(buffer);
 }
 

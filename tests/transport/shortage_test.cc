@@ -14,6 +14,7 @@
 #include "tests/support/address_space_limit.h"
 #include "tests/support/recording_raft.h"
 #include "tests/support/resident_bytes.h"
+#include "tests/support/store_at.h"
 #include "tests/support/wait_until.h"
 #include "transport/content_io.h"
 #include "transport/transport.h"
@@ -59,7 +60,7 @@ TEST_F(ShortageTest, ReaderWithoutMemoryFails) {
 TEST_F(ShortageTest, WritersWithoutMemoryFail) {
   const std::string bytes(32 << 20, 'x');
   const AddressSpaceLimit limit(kLittle);
-  const auto file = WriteFile(::testing::TempDir() + "/never_written", &RunHere, nullptr);
+  const auto file = StoreAt(::testing::TempDir() + "/never_written", &RunHere, nullptr);
   EXPECT_TRUE(absl::IsResourceExhausted(Write(file.get(), "x")));
   const auto memory = WriteMemory(1 << 30, nullptr);
   EXPECT_TRUE(absl::IsResourceExhausted(Write(memory.get(), bytes)));

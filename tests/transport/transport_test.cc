@@ -206,8 +206,6 @@ TEST_F(TransportTest, PinningToUnavailableLinkIsRejected) {
   ASSERT_TRUE(transport_->AddPeer(2, {kNobody}).ok());
   ExpectSays(transport_->PinLink(2, LinkKind::kRdma), absl::StatusCode::kFailedPrecondition,
              {"this node has no rdma"});
-  ExpectSays(transport_->PinLink(2, LinkKind::kFake), absl::StatusCode::kInvalidArgument,
-             {"only grpc and rdma"});
   EXPECT_TRUE(transport_->PinLink(2, LinkKind::kGrpc).ok());
   EXPECT_TRUE(transport_->PinLink(2, LinkKind::kNone).ok());
 }

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "base/log.h"
+#include "tests/support/store_at.h"
 #include "tests/support/test_directory.h"
 #include "tests/transport/transfers/transfer_nodes.h"
 
@@ -40,7 +41,6 @@ bool Fails(const char* function) {
 // The linker passes the calls of this program to these functions (--wrap).
 extern "C" {
 int __real_open(const char* path, int flags, ...);
-int __real_mkostemp(char* path, int flags);
 int __real_flock(int fd, int operation);
 int __real_fstat(int fd, struct stat* out);
 ssize_t __real_pread(int fd, void* out, size_t bytes, off_t offset);
@@ -50,9 +50,6 @@ int __real_rename(const char* from, const char* to);
 
 int __wrap_open(const char* path, int flags, ...) {
   return Fails("open") ? -1 : __real_open(path, flags, 0600);
-}
-int __wrap_mkostemp(char* path, int flags) {
-  return Fails("mkostemp") ? -1 : __real_mkostemp(path, flags);
 }
 int __wrap_flock(int fd, int operation) {
   return Fails("flock") ? -1 : __real_flock(fd, operation);
@@ -87,7 +84,7 @@ class ContentFaultTest : public TransferTest {
     Open();
     const auto run_now = [](absl::AnyInvocable<void() &&> work) { std::move(work)(); };
     b_->raft.on_snapshot = [this, run_now](NodeId, GroupId, const MessageView&) {
-      return WriteFile(directory_.Path("copy"), run_now, [this](ContentWriter::Done done) {
+      return StoreAt(directory_.Path("copy"), run_now, [this](ContentWriter::Done done) {
         ++installed_;
         std::move(done)(absl::OkStatus());
       });
@@ -122,13 +119,14 @@ class ContentFaultTest : public TransferTest {
     EXPECT_TRUE(copy == content_ || (!has_no_effect && copy == "old")) << copy.size();
     // The reader reports its error to the sender, and the writer to both nodes.
     if (!has_no_effect) {
-      EXPECT_THAT(outcome->text, HasSubstr(directory_.Path("")));
+      EXPECT_THAT(outcome->text,
+                  HasSubstr(std::filesystem::path(directory_.Path("")).parent_path()));
     }
     if (outcome->status == CallStatus::kServerError) {
-      EXPECT_THAT(log_, Contains(HasSubstr(directory_.Path("copy"))));
+      EXPECT_THAT(log_, Contains(HasSubstr("a new file in")));
     }
     cluster_.RunFor(1000);
-    EXPECT_THAT(directory_.Names(), Each(Not(HasSubstr("partial"))));
+    EXPECT_THAT(directory_.Names(), Each(Not(HasSubstr("hawser-snapshot"))));
     return failed;
   }
 
@@ -139,24 +137,15 @@ class ContentFaultTest : public TransferTest {
   std::function<TransferOutcome*()> send_;
 };
 
-TEST_F(ContentFaultTest, SnapshotThatWaitsForItsPathIsNotInstalledAfterAStop) {
-  const auto earlier = WriteFile(
-      directory_.Path("copy"), [](auto work) { std::move(work)(); },
-      [this](ContentWriter::Done done) { waiting_.push_back(std::move(done)); });
-  earlier->Finish([](const absl::Status&) {});
-  EXPECT_FALSE(Ends(send_()));
-  b_->Stop();
-  waiting_.clear();
-  EXPECT_EQ(installed_, 0);
-  EXPECT_EQ(directory_.Read("copy"), "");
-  EXPECT_THAT(directory_.Names(), Each(Not(HasSubstr("partial"))));
-}
-
 TEST_F(ContentFaultTest, EachFailedCallIsReported) {
   const std::pair<const char*, std::vector<int>> functions[] = {
-      {"open", {EMFILE, EINTR}}, {"mkostemp", {EACCES}},     {"flock", {EIO, EINTR}},
-      {"fstat", {EIO}},          {"pread", {EIO, EINTR, 0}}, {"write", {ENOSPC, EIO, EINTR, 0}},
-      {"fsync", {EIO}},          {"rename", {EIO}},
+      {"open", {EMFILE, EACCES, EINTR}},
+      {"flock", {EIO, EINTR}},
+      {"fstat", {EIO}},
+      {"pread", {EIO, EINTR, 0}},
+      {"write", {ENOSPC, EIO, EINTR, 0}},
+      {"fsync", {EIO}},
+      {"rename", {EIO}},
   };
   for (const auto& [function, errors] : functions) {
     for (const int error : errors) {

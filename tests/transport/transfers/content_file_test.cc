@@ -20,6 +20,7 @@
 #include "absl/time/time.h"
 #include "base/one_thread.h"
 #include "tests/support/recording_raft.h"
+#include "tests/support/store_at.h"
 #include "tests/support/wait_until.h"
 #include "transport/content_io.h"
 #include "transport/transport.h"
@@ -53,7 +54,7 @@ class ContentFileTest : public ::testing::Test {
     b_ = Create(2, &raft_b_);
     ASSERT_TRUE(a_ != nullptr && b_ != nullptr);
     raft_b_.on_snapshot = [this](NodeId, GroupId, const MessageView&) {
-      return WriteFile(copy_, thread_.executor());
+      return StoreAt(copy_, thread_.executor());
     };
     ASSERT_TRUE(a_->AddPeer(2, {b_->listen_address()}).ok());
     ASSERT_TRUE(b_->AddPeer(1, {a_->listen_address()}).ok());

@@ -17,6 +17,7 @@
 #include "base/one_thread.h"
 #include "tests/support/recording_raft.h"
 #include "tests/support/resident_bytes.h"
+#include "tests/support/store_at.h"
 #include "tests/support/test_directory.h"
 #include "tests/support/wait_until.h"
 #include "tests/transport/transfers/transfer_nodes.h"
@@ -58,7 +59,7 @@ class ContentMemoryTest : public ::testing::TestWithParam<uint64_t> {
     directory_.Write("original", content_);
     raft_b_.on_snapshot = [this](NodeId, GroupId group, const MessageView&) {
       OneThread& disk = group < kTransfers ? disk_ : other_disk_;
-      return WriteFile(directory_.Path(absl::StrCat(group)), disk.executor());
+      return StoreAt(directory_.Path(absl::StrCat(group)), disk.executor());
     };
     ASSERT_TRUE(a_->AddPeer(2, {b_->listen_address()}).ok());
     ASSERT_TRUE(b_->AddPeer(1, {a_->listen_address()}).ok());

@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "tests/support/store_at.h"
 #include "tests/support/test_directory.h"
 #include "tests/transport/transfers/transfer_nodes.h"
 
@@ -49,7 +50,7 @@ TEST_F(HungDiskTest, ReceiverRefusesFurtherSnapshotsOfTheGroupUntilItsDiskWorks)
   Open();
   int writers = 0;
   b_->raft.on_snapshot = [&](NodeId, GroupId group, const MessageView&) {
-    return group == 7 ? WriteFile(directory_.Path(std::to_string(++writers)), Disk())
+    return group == 7 ? StoreAt(directory_.Path(std::to_string(++writers)), Disk())
                       : Store(&snapshots_);
   };
   // A small snapshot waits in Finish, and a large one in Write.
@@ -93,7 +94,7 @@ TEST_F(HungDiskTest, FinishedTasksAndCallbacksThatAreKeptHoldNoFile) {
     std::move(tasks.emplace_back(std::move(work)))();
   };
   b_->raft.on_snapshot = [&](NodeId, GroupId, const MessageView&) {
-    return WriteFile(directory_.Path("b"), keeping, [&](ContentWriter::Done done) {
+    return StoreAt(directory_.Path("b"), keeping, [&](ContentWriter::Done done) {
       std::move(callbacks.emplace_back(std::move(done)))(absl::OkStatus());
     });
   };
