@@ -44,7 +44,7 @@ struct CallResult {
   CallResult& operator=(CallResult&& other) noexcept;
 
   CallStatus status = CallStatus::kOk;
-  // Explains the error if `status` is not kOk.
+  // Explains the error if `status` is not kOk. A peer's text has no control characters.
   absl::string_view text;
   // The response to Call.
   absl::string_view response;

@@ -16,9 +16,9 @@ namespace hawser {
 // Allocates buffers for the data of entries.
 //
 // If this node has RDMA, the first rdma_pool_bytes of the pool are registered with the NIC.
-// Messages that are sent from there with a Hold are not copied, unless the link encrypts. Call Free
-// when the Holds of all messages that refer to a buffer were released. The
-// rest of the pool is ordinary memory, from which gRPC links can send without copying as well.
+// Messages that are sent from there with a Hold are not copied, unless the link encrypts. The rest
+// of the pool is ordinary memory, from which gRPC links can send without copying as well. Call Free
+// when the Holds of all messages that refer to a buffer were released.
 // Buffers have powers of two as sizes, from 4 KiB to 1 MiB, and are reused.
 //
 // Links have priority for the memory that the process may lock. To use the pool with a limit of

@@ -39,7 +39,7 @@
 #include <sys/uio.h>
 
 /* The version of this header, as major * 10000 + minor * 100 + patch. */
-#define HAWSER_VERSION_NUMBER 305
+#define HAWSER_VERSION_NUMBER 400
 
 #ifdef __cplusplus
 extern "C" {

@@ -12,6 +12,7 @@ LONG_FUNCTIONS: Dict[str, str] = {}
 # with the longest prefix that matches its path, and may include files of this layer and of lower
 # ones.
 LAYERS = (
+    ("transport/internal/",),
     ("transport/transport", "transport/raftpb_transport.", "transport/typed_call."),
     ("transport/node/",),
     ("transport/transfers/",),
@@ -116,4 +117,4 @@ HEADERS_OF_APPLICATIONS = (
     "transport/content_io.h", "transport/raftpb_transport.h", "transport/typed_call.h",
 )
 # Functions of these headers that were released before they had a user outside of tests.
-UNUSED_FUNCTIONS = ("OnNotRaftpb",)
+UNUSED_FUNCTIONS = ("OnNotRaftpb", "ReadDescriptor")
