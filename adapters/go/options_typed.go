@@ -86,7 +86,8 @@ func (o Options) WithSpin(value time.Duration) Options {
 	return o.withDuration("spin_us", value, time.Microsecond)
 }
 
-// WithChecksums sets checksums. Adds a CRC-32C to each frame if the peer has set this option too.
+// WithChecksums sets checksums. Adds a CRC-32C to each frame of all links, if the peer has set this
+// option too. gRPC links without Hawser's TLS have checksums anyway, unless they are on loopback.
 func (o Options) WithChecksums(value bool) Options {
 	return o.with("checksums", strconv.FormatBool(value))
 }
@@ -165,8 +166,8 @@ func (o Options) WithReceiveWindowBytes(value uint32) Options {
 	return o.with("receive_window_bytes", strconv.FormatUint(uint64(value), 10))
 }
 
-// WithLeasedBytesMax sets leased_bytes_max. The maximum size of the received data that the
-// application keeps with leases, for each peer.
+// WithLeasedBytesMax sets leased_bytes_max. The maximum size of the received messages that the
+// application keeps with leases, for each peer, including their arrays.
 func (o Options) WithLeasedBytesMax(value uint64) Options {
 	return o.with("leased_bytes_max", strconv.FormatUint(value, 10))
 }

@@ -35,6 +35,8 @@ _ONLY_IN_C = {
     "content_endpoints": ("empty", "The names for [calls with a body](../c_api.md#streamed-bodies)"
                           ". A name cannot be in both lists. Go sets them from "
                           "`Handler.ContentEndpoints`."),
+    "joining_endpoints": ("empty", "Those of `endpoints` and `content_endpoints` that a node may "
+                          "call although it is not a peer. All others refuse such a node."),
     "log_records": ("`false`", "Log lines are records of the kind `HAWSER_LOG` instead of text on "
                     "stderr. Go and Rust turn this on."),
     "snapshot_directory": ("empty", "The directory for received snapshots. If empty, they are "

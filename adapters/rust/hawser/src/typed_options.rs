@@ -160,7 +160,8 @@ impl Options {
         self.set_duration("spin_us", value, Duration::from_micros(1))
     }
 
-    /// Sets checksums. Adds a CRC-32C to each frame if the peer has set this option too.
+    /// Sets checksums. Adds a CRC-32C to each frame of all links, if the peer has set this option
+    /// too. gRPC links without Hawser's TLS have checksums anyway, unless they are on loopback.
     #[must_use]
     pub fn checksums(self, value: bool) -> Self {
         self.set("checksums", &value.to_string())
@@ -249,8 +250,8 @@ impl Options {
         self.set("receive_window_bytes", &value.to_string())
     }
 
-    /// Sets `leased_bytes_max`. The maximum size of the received data that the application keeps
-    /// with leases, for each peer.
+    /// Sets `leased_bytes_max`. The maximum size of the received messages that the application
+    /// keeps with leases, for each peer, including their arrays.
     #[must_use]
     pub fn leased_bytes_max(self, value: u64) -> Self {
         self.set("leased_bytes_max", &value.to_string())
@@ -348,6 +349,13 @@ impl Options {
     #[must_use]
     pub fn content_endpoints(self, items: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
         self.set_list("content_endpoints", items)
+    }
+
+    /// Sets `joining_endpoints`. Those of endpoints and `content_endpoints` that a node may call
+    /// although it is not a peer.
+    #[must_use]
+    pub fn joining_endpoints(self, items: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+        self.set_list("joining_endpoints", items)
     }
 
     /// Sets `snapshot_directory`. The directory for received snapshots.
