@@ -81,16 +81,6 @@ def commands_of_manual(page: str, words: str) -> str:
     return commands
 
 
-def check_old_library_is_named(test: unittest.TestCase, program: str, scratch: str) -> None:
-    """Starts a program that sets listen_address with a shared library like that of version 0.1."""
-    library = os.path.join(tempfile.mkdtemp(dir=scratch), "libhawser_c.so.0.1")
-    run(["gcc", "-shared", "-fPIC", "tests/packaging/version_0_1/library.c", "-o", library])
-    for variables in ({}, {"UNKNOWN_OPTION": "listen_address"}):
-        with test.assertRaisesRegex(AssertionError, f"the library {re.escape(library)} is too old"):
-            run([program], env={"LD_LIBRARY_PATH": os.path.dirname(library), **variables},
-                timeout=120)
-
-
 def files_below(directory):
     return sorted(os.path.relpath(os.path.join(parent, name), directory)
                   for parent, _, names in os.walk(directory) for name in names)
