@@ -136,7 +136,7 @@ TEST_F(CCallsTest, CallToUnknownNodeEndsAsNotSent) {
 
 // A node that joins a cluster calls a member before it is a peer of the member.
 TEST_F(CCallsTest, NodeThatIsNoPeerCanCallAndIsNamed) {
-  hawser_node* const member = CreateNode(3, "endpoints=join");
+  hawser_node* const member = CreateNode(3, "endpoints=join\njoining_endpoints=join");
   EXPECT_EQ(hawser_set_peer(b_, 3, hawser_listen_address(member), nullptr, 0), 0);
   hawser_call fields = {};
   fields.record.node = 3;
@@ -164,21 +164,18 @@ TEST_F(CCallsTest, MalformedCallIsRefused) {
 TEST_F(CCallsTest, CancelledSnapshotIsReported) {
   int ends[2];
   ASSERT_EQ(pipe2(ends, O_CLOEXEC), 0);
-  hawser_message snapshot = {};
-  snapshot.record = {sizeof snapshot, HAWSER_MESSAGE, 0, 2, 5};
-  snapshot.type = 7;
-  EXPECT_EQ(hawser_send_snapshot(a_, &snapshot, ends[0]), 0);
+  hawser_message snapshot = hawser::SnapshotMessage(2);
+  const uint64_t id = hawser::SendContent(a_, &snapshot, ends[0], /*bytes=*/0);
   hawser_call fields = {};
   fields.record.node = 2;
   fields.record.group = 5;
   std::string cancel = CallRecord(HAWSER_CANCEL, fields, "", "");
   EXPECT_EQ(hawser_send(a_, &cancel[0], cancel.size()), 0);
   close(ends[1]);
-  std::string report;
-  do {
-    report = RecordOfKind(a_, HAWSER_UNREACHABLE);
-  } while (!report.empty() && PartOf<hawser_event>(report).snapshot == 0);
-  EXPECT_THAT(hawser::TextOf(report), HasSubstr("cancelled"));
+  const auto response = PartOf<hawser_call>(RecordOfKind(a_, HAWSER_RESPONSE));
+  EXPECT_EQ(response.id, id);
+  EXPECT_EQ(response.status, HAWSER_CALL_CANCELLED);
+  EXPECT_EQ(response.record.result, HAWSER_CONTENT_LOST);
 }
 
 TEST_F(CCallsTest, LogLinesAreRecords) {

@@ -79,7 +79,7 @@ void CutConnectionsTo(const TurningNode& node) {
 struct CallOptions {
   std::string endpoint = "install";
   std::string request = "request";
-  int64_t bytes = -1;
+  int missing_bytes = 0;  // How many more bytes are confirmed than the descriptor has.
   uint32_t stall_ms = 0;
   uint32_t timeout_ms = 0;
 };
@@ -88,22 +88,24 @@ struct CallOptions {
 class CContentTest : public ::testing::Test {
  protected:
   CContentTest() {
-    a_.AddPeer(b_);
+    a_.Join(b_);
     EXPECT_NE(a_.Take(HAWSER_CONNECTED), "");
   }
   ~CContentTest() override { ClosePipe(); }
 
-  // Returns the id of the call.
+  // Makes a call with what `fd` contains now, and returns its id.
   static uint64_t Call(const TurningNode& from, int fd, const CallOptions& options = {}) {
     hawser_call fields = {};
     fields.record.node = 2;
     fields.tag = 77;
     fields.timeout_ms = options.timeout_ms;
     std::string record = CallRecord(HAWSER_CALL, fields, options.endpoint, options.request);
-    EXPECT_EQ(
-        hawser_call_with_content(from.get(), record.data(), fd, options.bytes, options.stall_ms),
-        HAWSER_ACCEPTED);
-    return PartOf<hawser_call>(record).id;
+    int bytes = 0;
+    EXPECT_EQ(ioctl(fd, FIONREAD, &bytes), 0);
+    const uint64_t id =
+        SendContent(from.get(), record.data(), fd, bytes + options.missing_bytes, options.stall_ms);
+    EXPECT_EQ(PartOf<hawser_call>(record).id, id);
+    return id;
   }
   // Calls hawser_start_content, and returns the id.
   static uint64_t Start(const TurningNode& from, std::string record, int fd,
@@ -120,9 +122,7 @@ class CContentTest : public ::testing::Test {
   }
   // Returns a MsgSnap for the replica `to` on node 2. Its `from` is its term.
   static std::string SnapshotOf(uint64_t to, uint64_t term = 1) {
-    hawser_message message = {};
-    message.record = {sizeof message, HAWSER_MESSAGE, 0, 2, 5};
-    message.type = 7;
+    hawser_message message = SnapshotMessage(2);
     message.to = to;
     message.from = message.term = term;
     return {reinterpret_cast<const char*>(&message), sizeof message};
@@ -222,7 +222,7 @@ TEST_F(CContentTest, ContentAndRequestOfAnySizeArriveAndTheResponseFollowsTheIns
 
 TEST_F(CContentTest, ReaderThatStallsHoldsUpNoOtherCall) {
   TurningNode c(3);
-  c.AddPeer(b_);
+  c.Join(b_);
   const std::string content = Pattern(6'000'000);
   std::vector<std::string> calls;
   for (const TurningNode* from : {&a_, &a_, &c}) {
@@ -303,7 +303,7 @@ TEST_F(CContentTest, CancelledContentIsAnErrorForTheReader) {
 
 TEST_F(CContentTest, ContentOfAnotherSizeIsAnErrorAtBothEnds) {
   CallOptions options;
-  options.bytes = 6;
+  options.missing_bytes = 1;
   Call(a_, OpenPipe(), options);
   const int fd = OpenBegun();
   ClosePipe();
@@ -358,7 +358,7 @@ TEST_F(CContentTest, ProgramThatListsTheEndpointForFilesGetsCallsWithAnyName) {
   TurningNode all(
       2, "content_endpoints=\nendpoints=hawser.data\nsnapshot_directory=" + directory_.Path(""));
   TurningNode c(3);
-  c.AddPeer(all);
+  c.Join(all);
   for (const std::string& name : {std::string(), std::string("other"), std::string(255, 'n')}) {
     Call(c, FileWith("content"), {name});
     const std::string call = all.Take(HAWSER_CONTENT_CALL);
@@ -381,18 +381,18 @@ TEST_F(CContentTest, SecondCallThroughAFileFailsAndLeavesTheFirstAlone) {
 }
 
 TEST_F(CContentTest, ProgramThatHandlesFileCallsItselfGetsOnlyRecordsThatItKnows) {
-  TurningNode old(2, "endpoints=hawser.data\nsnapshot_directory=" + directory_.Path(""));
+  TurningNode plain(2, "endpoints=hawser.data\nsnapshot_directory=" + directory_.Path(""));
   TurningNode c(3);
-  c.AddPeer(old);
+  c.Join(plain);
   Call(c, FileWith("content"));
-  Respond(old, old.Take(HAWSER_CALL), "the data is missing", HAWSER_CALL_REQUEST_ERROR);
-  const auto file = PartOf<hawser_message>(old.Take(HAWSER_SNAPSHOT_FILE));
+  Respond(plain, plain.Take(HAWSER_CALL), "the data is missing", HAWSER_CALL_REQUEST_ERROR);
+  const auto file = PartOf<hawser_message>(plain.Take(HAWSER_SNAPSHOT_FILE));
   EXPECT_EQ(file.record.group, UINT64_MAX);
-  const std::string call = old.Take(HAWSER_CALL);
+  const std::string call = plain.Take(HAWSER_CALL);
   ASSERT_NE(call, "");
   EXPECT_EQ(PartOf<uint64_t>(DataOf(call)), file.index);
   EXPECT_EQ(DataOf(call).substr(8), "\7installrequest");
-  Respond(old, call, "stored");
+  Respond(plain, call, "stored");
   EXPECT_EQ(ExpectResponse(&c, HAWSER_CALL_OK), "stored");
 }
 
@@ -406,32 +406,18 @@ TEST_F(CContentTest, OnlyFailedTransferIsReportedAsLostContent) {
     EXPECT_EQ(result_of(&a_), 0) << endpoint;
   }
   for (const char* endpoint : {"install", "plain"}) {
-    Call(a_, FileWith("content"), {endpoint, "request", /*bytes=*/8});
+    Call(a_, FileWith("content"), {endpoint, "request", /*missing_bytes=*/1});
     EXPECT_EQ(result_of(&a_), HAWSER_CONTENT_LOST) << endpoint;
   }
 }
 
 TEST_F(CContentTest, ProgramWithoutCallsWithContentGetsNoSnapshot) {
-  const TurningNode old(2, "snapshot_directory=" + directory_.Path(""));
+  const TurningNode plain(2, "snapshot_directory=" + directory_.Path(""));
   TurningNode c(3);
-  c.AddPeer(old);
+  c.Join(plain);
   Call(c, FileWith("content"));
   ExpectResponse(&c, HAWSER_CALL_UNKNOWN_ENDPOINT);
   EXPECT_THAT(directory_.Names(), ::testing::IsEmpty());
-}
-
-TEST_F(CContentTest, WrongArgumentsAreRefusedAndTheDescriptorIsClosed) {
-  std::string call = CallRecord(HAWSER_CALL, {}, "install", "");
-  std::string message = AppendRecord(2, 8);
-  const int fd = OpenPipe();
-  EXPECT_EQ(hawser_call_with_content(a_.get(), message.data(), fd, -1, 0), HAWSER_MALFORMED);
-  pollfd closed = {pipe_, 0, 0};
-  EXPECT_EQ(poll(&closed, 1, 0), 1);
-  EXPECT_EQ(hawser_call_with_content(a_.get(), nullptr, FileWith(""), -1, 0), HAWSER_MALFORMED);
-  EXPECT_EQ(hawser_call_with_content(a_.get(), call.data(), -1, -1, 0), HAWSER_MALFORMED);
-  EXPECT_EQ(hawser_call_with_content(nullptr, call.data(), FileWith(""), -1, 0), HAWSER_STOPPED);
-  EXPECT_EQ(hawser_open_content(a_.get(), 1), -1);
-  EXPECT_EQ(hawser_open_content(nullptr, 1), -1);
 }
 
 TEST_F(CContentTest, ConfirmedCallIsCompleteWithExactlyItsSize) {
@@ -508,7 +494,7 @@ TEST_F(CContentTest, ResumedSnapshotNamesTheSenderThatHasCompletedIt) {
     return state.find("\"snapshot\"") != std::string::npos;
   }));
   TurningNode c(3);
-  c.AddPeer(b_);
+  c.Join(b_);
   hawser_finish_content(c.get(), Start(c, SnapshotOf(2, /*term=*/3), FileWith("begin, end")), 10);
   const auto file = PartOf<hawser_message>(b_.Take(HAWSER_SNAPSHOT_FILE));
   EXPECT_EQ(file.record.node, 3u);
@@ -543,26 +529,7 @@ TEST_F(CContentTest, CancelledContentIsAnErrorForTheReaderWhileAChildProcessLive
   EXPECT_EQ(ReadAll(fd).error, ECONNRESET);
 }
 
-TEST_F(CContentTest, PipeOfUnknownSizeIsLogged) {
-  for (const bool snapshot : {false, true}) {
-    TurningNode c(3, "log_records=true");
-    Call(c, FileWith("content"));
-    if (snapshot) {
-      hawser_send_snapshot(c.get(), SnapshotOf(2).data(), OpenPipe());
-    } else {
-      Call(c, OpenPipe());
-    }
-    ClosePipe();
-    std::string line;
-    do {
-      line = c.Take(HAWSER_LOG);
-      ASSERT_NE(line, "");
-    } while (TextOf(line).find("use hawser_start_content") == std::string::npos);
-    EXPECT_THAT(TextOf(line), HasSubstr(snapshot ? "send_snapshot" : "call_with_content"));
-  }
-}
-
-TEST_F(CContentTest, WrongArgumentsOfConfirmedContentAreRefused) {
+TEST_F(CContentTest, WrongArgumentsAreRefusedAndTheDescriptorIsClosed) {
   std::string call = CallOf("install");
   std::string append = AppendRecord(2, 8);
   uint64_t id = 0;
@@ -575,8 +542,10 @@ TEST_F(CContentTest, WrongArgumentsOfConfirmedContentAreRefused) {
   EXPECT_EQ(hawser_start_content(a_.get(), call.data(), FileWith(""), 0, nullptr),
             HAWSER_MALFORMED);
   EXPECT_EQ(hawser_start_content(nullptr, call.data(), FileWith(""), 0, &id), HAWSER_STOPPED);
-  EXPECT_EQ(hawser_finish_content(a_.get(), Call(a_, FileWith("")), 0), -1);
+  EXPECT_EQ(hawser_finish_content(a_.get(), /*id=*/12345, 0), -1);
   EXPECT_EQ(hawser_finish_content(nullptr, 1, 0), -1);
+  EXPECT_EQ(hawser_open_content(a_.get(), 1), -1);
+  EXPECT_EQ(hawser_open_content(nullptr, 1), -1);
   EXPECT_EQ(hawser_content_complete(a_.get(), 1, 0), 0);
   EXPECT_EQ(hawser_content_complete(nullptr, 1, 0), 0);
 }

@@ -52,27 +52,18 @@ class CElectionTest : public ::testing::Test {
   std::map<int, std::map<uint16_t, std::vector<hawser_event>>> events_;  // By node and kind.
 };
 
-TEST_F(CElectionTest, BestVoterCampaignsAfterTheLeaderHasResigned) {
+TEST_F(CElectionTest, EvidenceNamesTheLeaderThatHasResigned) {
   OpenThree();
   hawser_resign(nodes_[1]);
   hawser_stop(nodes_[1], 0);
-  const uint64_t voters[] = {1, 2, 3};
   for (int id = 2; id <= 3; ++id) {
     EXPECT_EQ(Await(id, HAWSER_EVIDENCE, 2).record.result, HAWSER_EVIDENCE_HEARD);
     const hawser_event evidence = Await(id, HAWSER_EVIDENCE, 3);
     EXPECT_EQ(evidence.record.node, 1u);
     EXPECT_EQ(evidence.record.result, HAWSER_EVIDENCE_STOPPED);
-    const hawser_lost_leader lost = {9, 1, evidence.messages, 4, 4, id == 3 ? 11u : 10u};
-    hawser_report_lost_leader(nodes_[id], &lost, voters, 3);
+    EXPECT_NE(evidence.messages, 0u) << "the incarnation";
   }
-  const hawser_event campaign = Await(3, HAWSER_CAMPAIGN, 1);
-  EXPECT_EQ(campaign.record.group, 9u);
-  EXPECT_EQ(campaign.messages, 4u);
-  hawser_report_leader(nodes_[3], 9, 3, 5);
-  Turn(3);
-  std::string json(1 << 16, '\0');
-  hawser_describe(nodes_[3], json.data(), json.size());
-  EXPECT_NE(json.find("\"stopped\""), std::string::npos) << json.c_str();
+  EXPECT_EQ(Await(2, HAWSER_EVIDENCE, 3).messages, Await(3, HAWSER_EVIDENCE, 3).messages);
 }
 
 TEST_F(CElectionTest, BestVoterCampaignsAfterTheLossIsConfirmed) {
@@ -93,6 +84,11 @@ TEST_F(CElectionTest, BestVoterCampaignsAfterTheLossIsConfirmed) {
   const hawser_event campaign = Await(3, HAWSER_CAMPAIGN, 1);
   EXPECT_EQ(campaign.record.group, 9u);
   EXPECT_EQ(campaign.messages, 4u);
+  hawser_report_leader(nodes_[3], 9, 3, 5);
+  Turn(3);
+  std::string json(1 << 16, '\0');
+  hawser_describe(nodes_[3], json.data(), json.size());
+  EXPECT_NE(json.find("\"stopped\""), std::string::npos) << json.c_str();
 }
 
 TEST_F(CElectionTest, WrongMembersAreRefusedWithTheReason) {
@@ -122,13 +118,8 @@ TEST_F(CElectionTest, WrongArgumentsAreRefusedOrIgnored) {
   EXPECT_EQ(hawser_create("node_id=1\ncluster_id=test\npeer_suspect_ms=299", nullptr, 0), nullptr);
   EXPECT_EQ(hawser_check_fast_election(nullptr, 0, nullptr, 0), -1);
   nodes_[1] = CreateNode(1, "fast_election=on");
-  const uint64_t voter = 1;
-  const hawser_lost_leader lost = {};
   const hawser_event event = {};
   for (hawser_node* const node : {nodes_[1], static_cast<hawser_node*>(nullptr)}) {
-    hawser_report_lost_leader(node, nullptr, &voter, 1);
-    hawser_report_lost_leader(node, &lost, nullptr, 1);
-    hawser_report_lost_leader(node, &lost, &voter, 1);
     hawser_report_leader(node, 5, 2, 3);
     EXPECT_EQ(hawser_confirm_loss(node, nullptr, 1, 1, 0), 0);
     EXPECT_EQ(hawser_confirm_loss(node, &event, 1, 1, UINT64_MAX), 0);

@@ -107,7 +107,7 @@ TEST_F(CFieldsTest, SnapshotInAFileKeepsItsFields) {
   message.unknown_fields = "\x78\x05";
   directory_.Write("state", "the state");
   const int fd = open(directory_.Path("state").c_str(), O_RDONLY | O_CLOEXEC);
-  ASSERT_EQ(hawser_send_snapshot(a_.get(), RecordTo(2, 7, message).data(), fd), 0);
+  SendContent(a_.get(), RecordTo(2, 7, message).data(), fd, /*bytes=*/9);
   const std::string record = b_.Take(HAWSER_SNAPSHOT_FILE);
   RecordReader reader;
   ASSERT_TRUE(reader.Read(record));

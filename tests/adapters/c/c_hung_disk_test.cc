@@ -5,6 +5,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <cstdint>
 #include <future>
 #include <string>
 #include <thread>
@@ -38,7 +39,9 @@ TEST(CHungDiskTest, DestroyReturnsWhileASnapshotIsBeingStored) {
   message.record = {sizeof message, HAWSER_MESSAGE, 0, 2, 0};
   message.type = 7;
   const int file = open(directory.Path("state").c_str(), O_RDONLY | O_CLOEXEC);
-  ASSERT_EQ(hawser_send_snapshot(a, &message, file), 0);
+  uint64_t id = 0;
+  ASSERT_EQ(hawser_start_content(a, &message, file, /*stall_ms=*/0, &id), HAWSER_ACCEPTED);
+  ASSERT_EQ(hawser_finish_content(a, id, /*bytes=*/7), 0);
   EXPECT_TRUE(WaitUntil([&] {
     const void* records = nullptr;
     for (hawser_node* node : {a, b}) hawser_borrow(node, &records, /*timeout_ms=*/1);

@@ -28,6 +28,12 @@ hawser_message Heartbeat(uint64_t node) {
   return message;
 }
 
+// Returns the result of hawser_start_content.
+int StartContent(hawser_node* node, void* record, int fd) {
+  uint64_t id = 0;
+  return hawser_start_content(node, record, fd, /*stall_ms=*/0, &id);
+}
+
 // Calls every function with a handle that is not valid.
 void ExpectStopped(hawser_node* node) {
   const void* records = nullptr;
@@ -41,7 +47,7 @@ void ExpectStopped(hawser_node* node) {
   EXPECT_EQ(hawser_set_peer(node, 2, "127.0.0.1:1", text, sizeof text), -1);
   EXPECT_STREQ(text, "the node was destroyed or never created");
   EXPECT_EQ(hawser_remove_peer(node, 2), -1);
-  EXPECT_EQ(hawser_send_snapshot(node, messages, open("/dev/null", O_RDONLY | O_CLOEXEC)), -1);
+  EXPECT_EQ(StartContent(node, messages, open("/dev/null", O_RDONLY | O_CLOEXEC)), HAWSER_STOPPED);
   EXPECT_EQ(hawser_descriptor(node), -1);
   EXPECT_STREQ(hawser_listen_address(node), "");
   EXPECT_EQ(hawser_describe(node, text, sizeof text), 0u);
@@ -96,7 +102,7 @@ TEST(CMisuseTest, NullArgumentsAreErrors) {
   EXPECT_EQ(hawser_borrow(node, nullptr, -1), HAWSER_INVALID);
   EXPECT_EQ(hawser_receive(node, nullptr, 100, 0), 0);
   EXPECT_EQ(hawser_set_peer(node, 2, nullptr, nullptr, 100), 0);
-  EXPECT_EQ(hawser_send_snapshot(node, nullptr, -1), -1);
+  EXPECT_EQ(StartContent(node, nullptr, -1), HAWSER_MALFORMED);
   EXPECT_EQ(hawser_id_of(nullptr), 0u);
   hawser_set_removed(node, nullptr, 3);
   hawser_set_removed(node, nullptr, 0);
@@ -118,9 +124,10 @@ TEST(CMisuseTest, RecordsNeedNoAlignment) {
 TEST(CMisuseTest, SnapshotOfAnotherTypeIsRefused) {
   hawser_node* const node = CreateNode(1);
   hawser_message message = Heartbeat(2);
-  EXPECT_EQ(hawser_send_snapshot(node, &message, open("/dev/null", O_RDONLY | O_CLOEXEC)), -1);
+  EXPECT_EQ(StartContent(node, &message, open("/dev/null", O_RDONLY | O_CLOEXEC)),
+            HAWSER_MALFORMED);
   message.type = 7;
-  EXPECT_EQ(hawser_send_snapshot(node, &message, -1), -1);
+  EXPECT_EQ(StartContent(node, &message, -1), HAWSER_MALFORMED);
   hawser_destroy(node);
 }
 
@@ -173,8 +180,8 @@ TEST(CMisuseTest, ErrorUsesTheWholeBufferAndEndsWithZero) {
 TEST(CMisuseTest, SnapshotForInvalidHandleIsClosed) {
   int ends[2];
   ASSERT_EQ(pipe2(ends, O_CLOEXEC | O_NONBLOCK), 0);
-  const hawser_message message = Heartbeat(2);
-  EXPECT_EQ(hawser_send_snapshot(nullptr, &message, ends[1]), -1);
+  hawser_message message = Heartbeat(2);
+  EXPECT_EQ(StartContent(nullptr, &message, ends[1]), HAWSER_STOPPED);
   char byte = 0;
   EXPECT_EQ(read(ends[0], &byte, 1), 0) << "the pipe still has a writer";
   close(ends[0]);

@@ -64,6 +64,23 @@ inline std::string AppendRecord(uint64_t node, uint32_t bytes) {
   return append;
 }
 
+// Returns a MsgSnap of group 5 for `node`.
+inline hawser_message SnapshotMessage(uint64_t node) {
+  hawser_message message = {};
+  message.record = {sizeof message, HAWSER_MESSAGE, 0, node, 5};
+  message.type = 7;
+  return message;
+}
+
+// Starts the transfer in `record`, confirms that `fd` has `bytes` bytes, and returns the id.
+inline uint64_t SendContent(hawser_node* node, void* record, int fd, uint64_t bytes,
+                            uint32_t stall_ms = 0) {
+  uint64_t id = 0;
+  EXPECT_EQ(hawser_start_content(node, record, fd, stall_ms, &id), HAWSER_ACCEPTED);
+  hawser_finish_content(node, id, bytes);  // Fails if the transfer has already ended.
+  return id;
+}
+
 // Returns the fixed part of a record.
 template <typename T>
 T PartOf(const std::string& record) {

@@ -68,7 +68,7 @@ std::string RandomOptions(uint64_t id, SimRandom* random) {
       ""};
   std::string options = "node_id=" + std::to_string(id) +
                         "\ncluster_id=random\nlisten_address=127.0.0.1:0\nlog_records=true\n"
-                        "endpoints=xxxx\nsnapshot_directory=" +
+                        "endpoints=xxxx\njoining_endpoints=xxxx\nsnapshot_directory=" +
                         testing::TempDir();
   for (uint64_t left = random->Below(3); left > 0; --left) {
     options += std::string("\n") + OneOf(kNames, random) + "=" + OneOf(kValues, random);
@@ -203,8 +203,7 @@ void SendSnapshot(hawser_node* node, SimRandom* random) {
   std::string record = WithSize(RandomMessage(random->Percent(90) ? 7 : 3, random));
   const int fd = random->Percent(20) ? -1 : open(OneOf(kPaths, random), O_RDONLY | O_CLOEXEC);
   const uint64_t bytes = random->Percent(50) ? 0 : RandomSize(random);
-  if (random->Percent(50)) return void(hawser_send_snapshot_bytes(node, record.data(), fd, bytes));
-  if (random->Percent(30)) record = WithSize(RandomCall(random));
+  if (random->Percent(15)) record = WithSize(RandomCall(random));
   uint64_t id = last_transfer;
   hawser_start_content(node, record.data(), fd, static_cast<uint32_t>(random->Below(50)), &id);
   hawser_finish_content(node, id, bytes);

@@ -367,7 +367,7 @@ TEST(CRandomTest, EveryByteArrivesInOrderAndOnlyConfirmedContentIsComplete) {
                          : "\ncompression=stream");
     TrafficNode one(1, options);
     TrafficNode two(2, options);
-    one.node().AddPeer(two.node());
+    one.node().Join(two.node());
     ASSERT_NE(one.node().Take(HAWSER_CONNECTED), "");
     ASSERT_NE(two.node().Take(HAWSER_CONNECTED), "");
     std::thread other([&] { two.Run(seed); });

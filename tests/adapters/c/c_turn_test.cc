@@ -36,7 +36,7 @@ std::string EntryDataOf(const std::string& message) {
 }
 
 void Connect(TurningNode* a, const TurningNode& b) {
-  a->AddPeer(b);
+  a->Join(b);
   ASSERT_NE(a->Take(HAWSER_CONNECTED), "");
 }
 

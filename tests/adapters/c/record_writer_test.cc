@@ -100,7 +100,7 @@ TEST(RecordWriterTest, EachCallbackBecomesARecord) {
   writer.OnUnreachable(3, report);
   writer.OnSnapshotAcknowledged(4, 9);
   writer.OnWritable(5);
-  writer.OnPeerChange(6, true, LinkKind::kRdma, CloseReason::kNone);
+  writer.OnPeerChange(6, true, LinkKind::kRdma, CloseReason::kNone);  // CNode reports this.
   writer.OnPeerChange(6, false, LinkKind::kNone, CloseReason::kPeerSilent);
   writer.OnRefused(7, CloseReason::kWrongCluster, "words");
   const std::vector<Event> expected = {{HAWSER_UNREACHABLE, 2, 0, 0, 0, ""},
@@ -108,7 +108,6 @@ TEST(RecordWriterTest, EachCallbackBecomesARecord) {
                                        {HAWSER_UNREACHABLE, 3, 8, 1, 1, "expired"},
                                        {HAWSER_SNAPSHOT_HANDLED, 4, 9, 0, 0, ""},
                                        {HAWSER_WRITABLE, 5, 0, 0, 0, ""},
-                                       {HAWSER_CONNECTED, 6, 0, 0, 0, "rdma"},
                                        {HAWSER_DISCONNECTED, 6, 0, 0, 0, "peer_silent"},
                                        {HAWSER_REFUSED, 7, 0, 0, 0, "wrong_cluster: words"}};
   EXPECT_EQ(TakeEvents(&writer), expected);

@@ -42,6 +42,11 @@ class TurningNode {
   void AddPeer(const TurningNode& other) const {
     EXPECT_EQ(hawser_set_peer(node_, other.id_, hawser_listen_address(other.node_), nullptr, 0), 0);
   }
+  // Like AddPeer, but this node also becomes a peer of `other`, and may call all of its endpoints.
+  void Join(const TurningNode& other) const {
+    EXPECT_EQ(hawser_set_peer(other.node_, id_, "", nullptr, 0), 0);
+    AddPeer(other);
+  }
   // Returns after HAWSER_END.
   void Stop() {
     hawser_stop(node_, 0);
