@@ -98,7 +98,6 @@ ElectionSimulation::ElectionSimulation(uint64_t seed, PlantedBug planted_bug, bo
     machine.parts.clock_percent = random_.Percent(50) ? 100 : 105;
     machine.voters = ids_;
     machine.skips_pre_vote = skips_pre_vote;
-    machine.weighs_evidence = random_.Percent(25);
     for (const NodeId to : ids_) {
       network_.SetDelay(FakeAddress(id), FakeAddress(to), random_.Between(50000, delay_ns_max_));
     }

@@ -40,7 +40,7 @@ SimVoter::SimVoter(FakeNetwork* network, ElectionOracle* oracle, VoterMachine* m
     if (voter != node_.id()) node_.AddPeer(voter);
     members.push_back({voter, /*votes=*/true, ""});
   }
-  if (!machine_->weighs_evidence) HAWSER_CHECK(node_.node()->SetMembers(0, members).ok());
+  HAWSER_CHECK(node_.node()->SetMembers(0, members).ok());
   node_.Start();
   RestartTimer();
   // An earlier process of this voter may have renewed a lease.
@@ -81,10 +81,7 @@ void SimVoter::Turn() {
 void SimVoter::OnLeaderLost(const LeaderLoss& loss) {
   if (loss.term != machine_->term) return;
   const auto [log_term, log_index] = machine_->last_entry;
-  if (node_.node()->ConfirmLoss(loss, {log_term, log_index, {}})) ForgetLeader();
-}
-
-void SimVoter::ForgetLeader() {
+  if (!node_.node()->ConfirmLoss(loss, {log_term, log_index, {}})) return;
   loyal_until_ns_ = 0;
   has_forgotten_ = true;
   oracle_->OnLostLeader(node_.id(), machine_->term);
@@ -100,23 +97,18 @@ void SimVoter::SetLeader(NodeId leader) {
   leader_ = leader;
   loyal_until_ns_ = now_ns() + kVoterTimeoutNs;
   const bool is_new = std::exchange(reported_term_, machine_->term) != machine_->term;
-  if (std::exchange(has_forgotten_, false) || (is_new && !machine_->weighs_evidence)) {
+  if (std::exchange(has_forgotten_, false) || is_new) {
     node_.node()->ReportLeader(0, leader, machine_->term);
   }
 }
 
-// --- What the oracle needs, and what an adapter of version 0.2.1 does ---
+// --- What the oracle needs ---
 
 void SimVoter::OnEvidence(NodeId node, Evidence evidence, uint64_t incarnation) {
   const int64_t silent_since_ns = now_ns() - machine_->options.peer_suspect_ms * kMs;
   if (evidence == Evidence::kHeard) oracle_->OnHeard(incarnation_, node, incarnation);
   oracle_->OnEvidence(incarnation_, incarnation, evidence,
                       node_.clock().ToNetworkNs(silent_since_ns));
-  if (!machine_->weighs_evidence || evidence == Evidence::kHeard || node != leader_) return;
-  ForgetLeader();
-  const auto [log_term, log_index] = machine_->last_entry;
-  node_.node()->ReportLostLeader(
-      {0, node, incarnation, machine_->term, log_term, log_index, machine_->voters});
 }
 
 void SimVoter::OnUnwatched(NodeId node, uint64_t incarnation) {

@@ -21,8 +21,7 @@ struct VoterMachine {
   Options options;
   FakeNodeParts parts;
   std::vector<NodeId> voters;
-  bool skips_pre_vote = false;   // After OnCampaign, like hashicorp/raft.
-  bool weighs_evidence = false;  // Uses ReportLostLeader, like the adapters of version 0.2.1.
+  bool skips_pre_vote = false;  // After OnCampaign, like hashicorp/raft.
   uint64_t term = 0;
   NodeId voted_for = 0;
   std::pair<uint64_t, uint64_t> last_entry;  // Term and index. Each heartbeat is an entry.
@@ -64,7 +63,6 @@ class SimVoter final : private RaftHandler {
   void OnVote(NodeId from);
   void Follow(uint64_t term);
   void Campaign(Role role);
-  void ForgetLeader();
   void SetLeader(NodeId leader);
   void SendHeartbeats();
   void RestartTimer();
@@ -80,7 +78,7 @@ class SimVoter final : private RaftHandler {
   Role role_ = Role::kFollower;
   NodeId leader_ = 0;
   uint64_t reported_term_ = 0;  // Of the last call of ReportLeader.
-  bool has_forgotten_ = false;  // True from ForgetLeader until a leader is heard.
+  bool has_forgotten_ = false;  // True from a confirmed loss until a leader is heard.
   int64_t loyal_until_ns_ = 0;  // Until then, this voter refuses votes.
   int64_t timer_ns_ = 0;        // The next heartbeat, or the election timeout.
   std::set<NodeId> votes_;

@@ -135,9 +135,7 @@ void Elections::Open(LostLeader lost, std::shared_ptr<Absence> absence) {
   auto found = vacancies_.find(group);
   if (found != vacancies_.end() && found->second.is_open() && found->second.absence == absence &&
       found->second.succession.lost().term == lost.term) {
-    // Only nodes that vote no more get this withdrawal, because the new report replaces it.
-    Withdraw(&found->second);
-    found->second.withdrawn = false;
+    // Only the log can differ, because a change of the voters withdraws the vacancy.
     found->second.succession.Update(std::move(lost));
   } else {
     const Finding finding = absence->finding;

@@ -34,21 +34,13 @@ uint64_t TieBreaker(GroupId group, NodeId node) {
 
 }  // namespace
 
-Succession::Succession(NodeId self, LostLeader lost) : self_(self) { Update(std::move(lost)); }
-
-void Succession::Update(LostLeader lost) {
-  lost_ = std::move(lost);
-  std::vector<NodeId>& voters = lost_.voters;
-  std::sort(voters.begin(), voters.end());
-  voters.erase(std::unique(voters.begin(), voters.end()), voters.end());
-  std::vector<Witness> witnesses;
-  for (const NodeId voter : voters) {
-    if (voter == self_) continue;
-    const Witness* const known = FindWitness(voter);
-    witnesses.push_back(known != nullptr ? *known : Witness{voter, {}, false});
+Succession::Succession(NodeId self, LostLeader lost) : self_(self), lost_(std::move(lost)) {
+  for (const NodeId voter : lost_.voters) {
+    if (voter != self_) witnesses_.push_back({voter, {}, false});
   }
-  witnesses_ = std::move(witnesses);
 }
+
+void Succession::Update(LostLeader lost) { lost_ = std::move(lost); }
 
 Succession::Witness* Succession::FindWitness(NodeId node) {
   const auto found = std::find_if(witnesses_.begin(), witnesses_.end(),

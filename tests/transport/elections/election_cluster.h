@@ -65,6 +65,22 @@ class ElectionCluster : public ::testing::Test {
     }
     nodes_[id]->Start();
   }
+  // Makes `voters` the members of `group` at node `id`.
+  void SetVoters(NodeId id, const Nodes& voters, GroupId group = 0) {
+    std::vector<GroupMember> members;
+    for (const NodeId voter : voters) members.push_back({voter, /*votes=*/true, ""});
+    ASSERT_TRUE(nodes_[id]->node()->SetMembers(group, members).ok());
+  }
+  // Makes all nodes voters that follow kLeader in the groups below `groups`.
+  void FollowLeader(GroupId groups = 1) {
+    for (const NodeId id : ids_) {
+      for (GroupId group = 0; group < groups; ++group) {
+        SetVoters(id, ids_, group);
+        nodes_[id]->node()->ReportLeader(group, kLeader, kTerm);
+      }
+    }
+    cluster_.Settle();
+  }
   // Stops what the leader sends to `id`, or lets it arrive.
   void Stall(NodeId id, bool stalled) {
     cluster_.network.Stall(FakeAddress(kLeader), FakeAddress(id), stalled);

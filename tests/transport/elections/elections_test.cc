@@ -1,8 +1,9 @@
-// Tests which voter campaigns after the leader was lost, and when. The voters use ReportLostLeader.
+// Tests which voter campaigns after the leader was lost, and when.
 
 #include <gtest/gtest.h>
 
 #include <cstdint>
+#include <utility>
 #include <vector>
 
 #include "tests/transport/elections/election_cluster.h"
@@ -13,23 +14,31 @@ namespace {
 
 class ElectionsTest : public ElectionCluster {
  protected:
-  void OpenAndKillLeader(NodeId count) {
-    Open(count, FastElection::kDirect);
+  void OpenGroups(NodeId count, FastElection mode, GroupId groups = 1) {
+    Open(count, mode);
+    FollowLeader(groups);
+  }
+  void OpenAndKillLeader(NodeId count, GroupId groups = 1) {
+    OpenGroups(count, FastElection::kDirect, groups);
     nodes_[kLeader]->Kill();
     cluster_.RunFor(1);
   }
-  LostLeader LostAt(NodeId id, uint64_t last_index = 100) {
-    return {0, kLeader, voters_[id].lost_incarnation, kTerm, kTerm, last_index, ids_};
+  // Confirms `loss` at node `id`, which makes that node report it.
+  void Confirm(NodeId id, const LeaderLoss& loss, const VoterState& state) {
+    EXPECT_TRUE(nodes_[id]->node()->ConfirmLoss(loss, state));
   }
-  void Report(NodeId id, const LostLeader& lost) { nodes_[id]->node()->ReportLostLeader(lost); }
-  void Report(NodeId id, uint64_t last_index = 100) { Report(id, LostAt(id, last_index)); }
+  // Confirms the losses that node `id` has got since the last call. There must be one.
+  void Report(NodeId id, uint64_t last_index = 100, uint64_t last_term = kTerm) {
+    ASSERT_FALSE(voters_[id].losses.empty()) << "node " << id;
+    for (const LeaderLoss& loss : std::exchange(voters_[id].losses, {})) {
+      Confirm(id, loss, {last_term, last_index, {}});
+    }
+  }
 };
 
 TEST_F(ElectionsTest, VotersThatCouldWinCampaignOnceEachByLogAndThenById) {
   OpenAndKillLeader(5);
-  LostLeader older = LostAt(2, 500);
-  older.last_log_term = kTerm - 1;
-  Report(2, older);
+  Report(2, 500, kTerm - 1);
   Report(3);
   Report(4);
   Report(5, 101);
@@ -49,28 +58,28 @@ TEST_F(ElectionsTest, NextVoterDoesNotWaitLongForACandidateThatHasDied) {
 }
 
 TEST_F(ElectionsTest, VoterWithAnOldConfigurationDoesNotDeposeALeaderWithItsQuorum) {
-  Open(5, FastElection::kOn);
+  OpenGroups(5, FastElection::kOn);
+  SetVoters(2, {1, 2, 3});
   for (const NodeId id : {2, 3}) Stall(id, true);
   cluster_.RunFor(700);
-  LostLeader old = LostAt(2, 100);
-  old.voters = {1, 2, 3};
-  Report(2, old);
+  Report(2);
   Report(3, 102);
   EXPECT_EQ(Candidates(3000), Nodes{});
 }
 
 TEST_F(ElectionsTest, VoterLeavesNoReportAtANodeThatIsNotAmongItsVoters) {
-  Open(4, FastElection::kOn);
+  OpenGroups(4, FastElection::kOn);
   for (const NodeId id : {2, 3, 4}) Stall(id, true);
   cluster_.RunFor(700);
+  const LeaderLoss loss = voters_[2].losses.at(0);
   Report(3);
   Report(2);
   cluster_.RunFor(10);
-  LostLeader lost = LostAt(3);
-  lost.voters = {1, 3, 4};
-  Report(3, lost);
+  SetVoters(3, {1, 3, 4});
   cluster_.RunFor(10);
-  Report(2);
+  Report(3);
+  cluster_.RunFor(10);
+  Confirm(2, loss, {kTerm, 100, {}});
   cluster_.RunFor(10);
   Stall(3, false);
   cluster_.RunFor(10);
@@ -79,7 +88,7 @@ TEST_F(ElectionsTest, VoterLeavesNoReportAtANodeThatIsNotAmongItsVoters) {
 }
 
 TEST_F(ElectionsTest, ReportLastsAsLongAsItsEvidence) {
-  Open(3, FastElection::kOn);
+  OpenGroups(3, FastElection::kOn);
   const auto cut = [&](NodeId id) {
     cluster_.network.DropPackets(FakeAddress(kLeader), FakeAddress(id),
                                  cluster_.network.now_ns() + 1000000 * kMs);
@@ -93,7 +102,7 @@ TEST_F(ElectionsTest, ReportLastsAsLongAsItsEvidence) {
 }
 
 TEST_F(ElectionsTest, VoterCampaignsAgainWhenTheMajorityHasReturned) {
-  Open(3, FastElection::kOn);
+  OpenGroups(3, FastElection::kOn);
   for (const NodeId id : {2, 3}) Stall(id, true);
   cluster_.RunFor(700);
   Report(2);
@@ -108,7 +117,7 @@ TEST_F(ElectionsTest, VoterCampaignsAgainWhenTheMajorityHasReturned) {
 }
 
 TEST_F(ElectionsTest, WithdrawalThatIsLostWithALinkDoesNotLeaveTheReport) {
-  Open(5, FastElection::kOn);
+  OpenGroups(5, FastElection::kOn);
   for (const NodeId id : {2, 3, 4}) Stall(id, true);
   cluster_.RunFor(700);
   Report(2);
@@ -141,32 +150,26 @@ TEST_F(ElectionsTest, LateVoterWithBetterLogDoesNotSplitTheVotes) {
 
 TEST_F(ElectionsTest, LeaderThatIsHeardAgainWithdrawsTheReportsOfThousandsOfGroups) {
   constexpr GroupId kGroups = 3000;
-  const auto report_all = [&](NodeId id) {
-    LostLeader lost = LostAt(id);
-    for (lost.group = 0; lost.group < kGroups; ++lost.group) Report(id, lost);
-  };
-  Open(3, FastElection::kOn);
+  OpenGroups(3, FastElection::kOn, kGroups);
   for (const NodeId id : {2, 3}) Stall(id, true);
   cluster_.RunFor(700);
-  report_all(2);
+  Report(2);
   EXPECT_EQ(Candidates(10), Nodes{});
   Stall(2, false);
   cluster_.RunFor(1);
-  report_all(3);
+  Report(3);
   EXPECT_EQ(Candidates(300), Nodes{});
   Stall(2, true);
   cluster_.RunFor(700);
-  report_all(2);
+  Report(2);
   EXPECT_EQ(Candidates(10).size(), kGroups);
 }
 
 TEST_F(ElectionsTest, CandidateOfManyGroupsHasMoreTime) {
   constexpr GroupId kGroups = 4000;
-  OpenAndKillLeader(3);
-  for (const NodeId id : {2, 3}) {
-    LostLeader lost = LostAt(id);
-    for (lost.group = 0; lost.group < kGroups; ++lost.group) Report(id, lost);
-  }
+  OpenAndKillLeader(3, kGroups);
+  Report(2);
+  Report(3);
   EXPECT_EQ(Candidates(1340).size(), kGroups);
   EXPECT_EQ(Candidates(30).size(), kGroups);
 }
@@ -188,27 +191,36 @@ TEST_F(ElectionsTest, VoterWithoutTheOptionLeavesTheElectionToTheTimers) {
 }
 
 TEST_F(ElectionsTest, ReportWithoutOwnEvidenceIsIgnored) {
-  Open(3, FastElection::kOn);
+  OpenGroups(3, FastElection::kOn);
   Stall(2, true);
   cluster_.RunFor(700);
+  Confirm(3, voters_[2].losses.at(0), {kTerm, 100, {}});
   Report(2);
-  Report(3, LostAt(2));
   EXPECT_EQ(Candidates(1000), Nodes{});
 }
 
 TEST_F(ElectionsTest, ReportsOfOtherTermsAndOfNonVotersDoNotCount) {
-  OpenAndKillLeader(4);
-  LostLeader lost = LostAt(2);
-  lost.voters = {1, 2, 2, 3};
-  Report(2, lost);
-  --lost.term;
-  Report(3, lost);
-  Report(4);
+  OpenGroups(4, FastElection::kDirect);
+  for (const NodeId id : {2, 3}) SetVoters(id, {1, 2, 3});
+  nodes_[3]->node()->ReportLeader(0, kLeader, kTerm - 1);
+  nodes_[kLeader]->Kill();
+  cluster_.RunFor(1);
+  for (const NodeId id : {2, 3, 4}) Report(id);
   EXPECT_EQ(Candidates(1000), Nodes{});
 }
 
+TEST_F(ElectionsTest, RepeatedConfirmationReplacesTheLogInTheReport) {
+  OpenAndKillLeader(3);
+  const LeaderLoss loss = voters_[3].losses.at(0);
+  Report(3);
+  cluster_.RunFor(10);
+  Confirm(3, loss, {kTerm, 101, {}});
+  Report(2);
+  EXPECT_EQ(Candidates(1), Nodes{3});
+}
+
 TEST_F(ElectionsTest, VoterThatHearsTheLeaderAgainWithdrawsItsReport) {
-  Open(5, FastElection::kOn);
+  OpenGroups(5, FastElection::kOn);
   for (const NodeId id : {2, 3, 4}) Stall(id, true);
   cluster_.RunFor(700);
   Report(2);
@@ -270,12 +282,9 @@ TEST_F(ElectionsTest, VoterThatWasAloneCountsNoElection) {
 }
 
 TEST_F(ElectionsTest, LeadersOfManyGroupsAreSpread) {
-  OpenAndKillLeader(3);
-  LostLeader lost = LostAt(2);
-  for (lost.group = 1; lost.group <= 3000; ++lost.group) {
-    Report(2, lost);
-    Report(3, lost);
-  }
+  OpenAndKillLeader(3, /*groups=*/3000);
+  Report(2);
+  Report(3);
   cluster_.RunFor(5);
   EXPECT_EQ(voters_[2].campaigns.size() + voters_[3].campaigns.size(), 3000u);
   EXPECT_GT(voters_[2].campaigns.size(), 1400u);

@@ -211,7 +211,7 @@ TEST_F(EvidenceTest, TwinProvesNothingAboutTheProcessBesideWhichItHasRun) {
     cluster_.RunFor(1);
     Hello hello = twin.MakeHello(2);
     hello.node_id = kLeader;
-    hello.features |= kFeatureElections;
+    hello.features |= kFeatureElections | kFeatureLastingReports;
     twin.SendHello(hello);
     cluster_.RunFor(5);
   };

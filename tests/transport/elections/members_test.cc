@@ -7,7 +7,6 @@
 #include <utility>
 #include <vector>
 
-#include "tests/support/raw_peer.h"
 #include "tests/transport/elections/election_cluster.h"
 #include "transport/wire/frame_bodies.h"
 
@@ -210,6 +209,7 @@ TEST_F(MembersTest, AllLossesPrecedeTheNewProcessOfTheLeader) {
 
 TEST_F(MembersTest, LossCountsWhenTheLastVoterGetsTheOption) {
   Open(5, FastElection::kDirect);
+  FollowLeader();
   const auto restart = [&](FastElection mode) {
     nodes_[5]->Kill();
     Start(5, mode);
@@ -218,8 +218,7 @@ TEST_F(MembersTest, LossCountsWhenTheLastVoterGetsTheOption) {
   nodes_[kLeader]->Kill();
   cluster_.RunFor(100);
   for (const NodeId id : {2, 3, 4}) {
-    nodes_[id]->node()->ReportLostLeader(
-        {0, kLeader, voters_[id].lost_incarnation, kTerm, kTerm, 100, ids_});
+    nodes_[id]->node()->ConfirmLoss(voters_[id].losses.at(0), {kTerm, 100, {}});
   }
   EXPECT_EQ(Candidates(1000), Nodes{});
   restart(FastElection::kDirect);
@@ -254,34 +253,6 @@ TEST_F(MembersTest, EachOfManyGroupsCostsAFewReportsHoweverLongItHasNoLeader) {
   // Each of two voters reports the loss, responds to the other one, and reports its campaign.
   EXPECT_LE(counter.reports, 6 * kGroups);
   cluster_.network.set_faults(nullptr);
-}
-
-TEST_F(MembersTest, VoterOfAnEarlierReleaseGetsRepeatedReportsAndMustRepeatItsOwn) {
-  ids_ = {1, 2};
-  for (const NodeId id : ids_) Start(id, FastElection::kDirect);
-  RawPeer old(&cluster_.network, 3);
-  old.features |= kFeatureElections;
-  cluster_.Drive(&old);
-  ASSERT_TRUE(old.Open(&cluster_, nodes_[2]));
-  Node* const node = nodes_[2]->node();
-  ASSERT_TRUE(node->SetMembers(0, ThreeVoters()).ok());
-  node->ReportLeader(0, kLeader, kTerm);
-  cluster_.RunFor(10);
-  ReportCounter counter;
-  cluster_.network.set_faults(&counter);
-  nodes_[kLeader]->Kill();
-  cluster_.RunFor(1);
-  ASSERT_EQ(ConfirmAll(), 1u);
-  EXPECT_EQ(Candidates(350), Nodes{});
-  EXPECT_EQ(counter.reports, 4u);
-  old.SendControl(FrameType::kControl, EncodeVoterReports({{0, kTerm, kTerm, 100}}));
-  EXPECT_EQ(Candidates(1), Nodes{2});
-  // The majority ends with that report, so that the next one causes another campaign.
-  cluster_.RunFor(400);
-  old.SendControl(FrameType::kControl, EncodeVoterReports({{0, kTerm, kTerm, 100}}));
-  EXPECT_EQ(Candidates(1), Nodes{2});
-  cluster_.network.set_faults(nullptr);
-  cluster_.Forget(&old);
 }
 
 }  // namespace
