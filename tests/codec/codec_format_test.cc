@@ -127,7 +127,6 @@ TEST(CodecFormatTest, ExamplesInDocumentationMatchEncoder) {
   std::ifstream page(kPage);
   ASSERT_TRUE(page) << kPage;
   MessageEncoder encoder;
-  encoder.Reset(ExtendedDecoder());
   MessageDecoder decoder;
   std::string expected;
   std::string line;
@@ -196,7 +195,6 @@ TEST(CodecFormatTest, BytesAndSizesInGuideMatchAllThreeEncoders) {
   const std::vector<GuideExample> examples = ReadGuide(&sizes);
   ASSERT_EQ(examples.size(), sizes.size());
   MessageEncoder encoder;
-  encoder.Reset(ExtendedDecoder());
   MsgAppV2Encoder etcd_encoder;
   std::map<std::string, int> shown;
   for (size_t i = 0; i < examples.size(); ++i) {

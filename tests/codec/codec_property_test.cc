@@ -26,8 +26,6 @@ uint64_t Rounds() {
 // A lane that sends and receives messages.
 class Lane {
  public:
-  explicit Lane(const DecoderAbilities& abilities) { encoder_.Reset(abilities); }
-
   void Send(uint64_t group, MessageView message, MessageMaker* maker) {
     // Some sequences of messages belong to calls, mostly with consecutive numbers.
     if (maker->OneIn(10)) {
@@ -102,7 +100,7 @@ class Lane {
 TEST(CodecPropertyTest, RandomMessagesAreDecodedUnchanged) {
   MessageMaker maker(1);
   // The codec states of two lanes are independent.
-  Lane lanes[] = {Lane(DecoderAbilities()), Lane(ExtendedDecoder())};
+  Lane lanes[2];
   const uint64_t rounds = Rounds();
   for (uint64_t round = 0; round < rounds && !testing::Test::HasFatalFailure(); ++round) {
     const uint64_t group = maker.Below(20);

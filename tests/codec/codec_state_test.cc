@@ -135,7 +135,7 @@ TEST_F(CodecStateTest, EachResponseIsCountedOnce) {
 }
 
 TEST_F(CodecStateTest, WholeMessageIsCountedAsMissed) {
-  encoder_.Reset({kSlotsMax, /*own_types=*/false, /*short_forms=*/false});
+  encoder_.Reset({kSlotsMax, /*short_forms=*/false});
   const size_t bytes = Send(0, Append(0, 1));
   ExpectCounted(MessageType::kApp, /*predicted=*/0, /*missed=*/1, bytes);
 }

@@ -29,13 +29,6 @@ inline std::string Encoded(uint64_t group, const MessageView& message, MessageEn
   return out;
 }
 
-// Returns the abilities of a decoder of this version.
-inline DecoderAbilities ExtendedDecoder() {
-  DecoderAbilities abilities;
-  abilities.extended = true;
-  return abilities;
-}
-
 // The encoder and the decoder of a lane.
 struct CodecPair {
   explicit CodecPair(const CodecLimits& limits = CodecLimits())

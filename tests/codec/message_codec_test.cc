@@ -67,24 +67,20 @@ TEST(MessageCodecTest, PredictedMessagesMeetSizeLimits) {
   EXPECT_LE(size(message), 4u);
 }
 
-// etcd may use the types 24 and 25 one day. Only old nodes need them for calls.
+// etcd may use the types 24 and 25 one day.
 TEST(MessageCodecTest, CallsHaveOtherTypesThanRaftMessages) {
-  for (const bool own_types : {false, true}) {
-    for (const MessageType type : {kCallType, kCallResponseType}) {
-      MessageEncoder encoder;
-      encoder.Reset({kSlotsMax, own_types});
-      MessageView message;
-      message.type = type;
-      message.commit = 5;
-      char bytes[500];
-      const size_t size = encoder.Encode(1, message, bytes, sizeof bytes);
-      const int on_wire = static_cast<int>(type) + (own_types ? 102 : 0);
-      EXPECT_NE(std::find(bytes, bytes + size, static_cast<char>(on_wire)), bytes + size);
-      MessageDecoder decoder;
-      DecodedMessage decoded;
-      ASSERT_EQ(decoder.Decode({bytes, size}, &decoded), DecodeError::kNone);
-      EXPECT_EQ(decoded.message, message);
-    }
+  for (const auto& [type, on_wire] : {std::pair(kCallType, 126), {kCallResponseType, 127}}) {
+    MessageEncoder encoder;
+    MessageView message;
+    message.type = type;
+    message.commit = 5;
+    const std::string bytes = Encoded(1, message, &encoder);
+    // The tag, the length and the CRC of the header, and the group precede the type.
+    EXPECT_EQ(bytes.at(7), on_wire);
+    MessageDecoder decoder;
+    DecodedMessage decoded;
+    ASSERT_EQ(decoder.Decode(bytes, &decoded), DecodeError::kNone);
+    EXPECT_EQ(decoded.message, message);
   }
 }
 

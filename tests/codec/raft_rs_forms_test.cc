@@ -16,8 +16,6 @@ namespace {
 // A lane of a group whose log has a million entries of 64 bytes.
 class RaftRsFormsTest : public testing::Test {
  protected:
-  RaftRsFormsTest() { encoder_.Reset(ExtendedDecoder()); }
-
   MessageView Message(MessageType type) const {
     MessageView message;
     message.type = type;
@@ -99,17 +97,9 @@ TEST_F(RaftRsFormsTest, ResponseToAHeartbeatHasThreeBytes) {
   EXPECT_EQ(Overhead(response), 3u + 1 + 8 + 4);
 }
 
-TEST_F(RaftRsFormsTest, OlderDecoderGetsRecords) {
-  encoder_.Reset();
-  Overhead(Append(1, 8));
-  EXPECT_EQ(Overhead(Append(1, 8)), 31u);
-  EXPECT_EQ(Overhead(Response(1)), 15u);
-  EXPECT_EQ(Overhead(Message(MessageType::kHeartbeatResp)), 12u);
-}
-
 TEST_F(RaftRsFormsTest, FieldOfAnEntryThatIsKnownOrIncompleteIsRejected) {
   for (const char first : {'\x22', '\x35'}) {
-    encoder_.Reset(ExtendedDecoder());
+    encoder_.Reset();
     decoder_.Reset();
     Overhead(Append(1, 1));
     std::string bytes = Encoded(1, Append(1, 1), &encoder_);
@@ -151,11 +141,10 @@ TEST_F(RaftRsFormsTest, TruncationAndFlippedBitsBeforeThePayloadAreRejected) {
 
 // Sends random messages of 12 groups, which come and go, through a lane with 4 slots. Returns how
 // often each tag was used, without its parity bit.
-std::map<uint8_t, int> SendRandomMessages(const DecoderAbilities& abilities) {
+std::map<uint8_t, int> SendRandomMessages() {
   CodecLimits limits;
   limits.groups_max = 4;
   CodecPair pair(limits);
-  pair.encoder.Reset(abilities);
   RaftRsMessages messages(/*seed=*/1);
   EncodedSegments segments;
   DecodedMessage decoded;
@@ -179,7 +168,7 @@ std::map<uint8_t, int> SendRandomMessages(const DecoderAbilities& abilities) {
 constexpr uint8_t kTagOfReuse = static_cast<uint8_t>(Form::kRecord) | kGroup | kExtra;
 
 TEST(RaftRsRandomTest, MessagesArriveEqualInAllForms) {
-  std::map<uint8_t, int> tags = SendRandomMessages(ExtendedDecoder());
+  std::map<uint8_t, int> tags = SendRandomMessages();
   for (unsigned tag = 0; tag < kTagParity; ++tag) {
     if (FormOf(static_cast<uint8_t>(tag)) < Form::kAppendResponseWithCommit) continue;
     // A response to an append has no context in raft-rs.
@@ -187,13 +176,6 @@ TEST(RaftRsRandomTest, MessagesArriveEqualInAllForms) {
     EXPECT_GT(tags[static_cast<uint8_t>(tag)], 0) << "tag " << tag;
   }
   EXPECT_GT(tags[kTagOfReuse], 10);
-}
-
-TEST(RaftRsRandomTest, OlderDecoderGetsOnlyFormsThatItKnows) {
-  for (const auto& [tag, count] : SendRandomMessages(DecoderAbilities())) {
-    EXPECT_LE(FormOf(tag), Form::kHeartbeatResponse) << count << " messages";
-    EXPECT_NE(tag, kTagOfReuse) << count << " messages";
-  }
 }
 
 }  // namespace

@@ -32,10 +32,7 @@ CodecLimits LimitsWithSlots(uint32_t slots) {
 
 // Both ends of a lane.
 struct GroupsLane : CodecPair {
-  explicit GroupsLane(uint32_t slots, const DecoderAbilities& abilities = ExtendedDecoder())
-      : CodecPair(LimitsWithSlots(slots)) {
-    encoder.Reset(abilities);
-  }
+  explicit GroupsLane(uint32_t slots) : CodecPair(LimitsWithSlots(slots)) {}
 
   // Returns the encoded size.
   size_t Send(uint64_t group, const MessageView& message) {
@@ -83,22 +80,18 @@ TEST(SlotReuseTest, LiveGroupsGetTheSlotsOfGroupsThatHaveGone) {
   EXPECT_EQ(lane.GroupsWithSlot(2100), 1600u);
 }
 
-TEST(SlotReuseTest, OlderDecoderKeepsItsSlots) {
-  GroupsLane lane(16, DecoderAbilities());
-  lane.Rounds(0, 16, 1);
-  lane.Rounds(16, 4, 100);
-  EXPECT_EQ(lane.GroupsWithSlot(16), 16u);
-}
-
-TEST(SlotReuseTest, MoreGroupsThanSlotsInTurnCostNoMoreThanWithoutReuse) {
+TEST(SlotReuseTest, MoreGroupsThanSlotsInTurnTakeNoSlotsFromEachOther) {
   for (const uint64_t groups : {65, 128, 300, 1000}) {
     for (const int burst : {1, 3}) {
-      GroupsLane with(64);
-      GroupsLane without(64, DecoderAbilities());
+      GroupsLane lane(64);
       for (int round = 0; round < 6; ++round) {
-        EXPECT_EQ(with.Rounds(0, groups, 1, burst), without.Rounds(0, groups, 1, burst))
+        lane.Rounds(0, groups, 1, burst);
+        EXPECT_EQ(lane.GroupsWithSlot(64), 64u)
             << groups << " groups, burst " << burst << ", round " << round;
       }
+      // Only the first message of each group with a slot was a record.
+      EXPECT_EQ(lane.encoder.counters().kinds[static_cast<int>(MessageType::kHeartbeat)].predicted,
+                64u * (6 * burst - 1));
     }
   }
 }
@@ -187,12 +180,6 @@ TEST(SlotPagesTest, HundredThousandGroupsHaveShortForms) {
     }
   }
   EXPECT_EQ(lane.failures, 0);
-}
-
-TEST(SlotPagesTest, OlderDecoderGetsOnlyTheFirstPage) {
-  GroupsLane lane(kSlotsMax, DecoderAbilities());
-  lane.Rounds(0, kPageSlots + 10, 1);
-  EXPECT_EQ(lane.GroupsWithSlot(kPageSlots + 10), kPageSlots);
 }
 
 TEST(SlotPagesTest, GroupsThatHaveGoneDoNotMakeTheTableGrow) {

@@ -28,9 +28,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   absl::string_view left(reinterpret_cast<const char*>(data), size);
   hawser::MessageDecoder decoder(Limits());
   hawser::MessageEncoder encoder(Limits());
-  hawser::DecoderAbilities abilities;
-  abilities.extended = size % 2 == 0;
-  encoder.Reset(abilities);
   hawser::MessageDecoder again(Limits());
   while (!left.empty()) {
     hawser::DecodedMessage message;

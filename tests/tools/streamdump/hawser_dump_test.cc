@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "gtest/gtest.h"
+#include "tests/support/raw_frames.h"
 #include "tests/tools/streamdump/recording_maker.h"
 #include "tools/streamdump/message_line.h"
 #include "transport/link/recording/link_recorder.h"
@@ -66,6 +67,21 @@ TEST(HawserDumpTest, MessagesOfUnfinishedRecordingArePrinted) {
   EXPECT_EQ(Dumped(absl::StrCat(made.file(), kRecordingUnfinished), false, &result).size(), 3u);
   EXPECT_TRUE(absl::StrContains(result.error, "after 3 messages: the recording is not complete"))
       << result.error;
+}
+
+TEST(HawserDumpTest, ChecksumsThatOnlyThePeerHasAskedForAreRead) {
+  for (const bool agrees : {true, false}) {
+    RecordingMaker made(2, /*checksums=*/true);
+    Hello hello = RawHello(1, 2, 3);
+    hello.features |= agrees ? kFeatureChecksumOfEither : 0;
+    made.Control(FrameType::kHello, EncodeHello(hello));
+    made.StartEpoch();
+    made.Data(Lane::kAppend, 3);
+    DumpResult result;
+    EXPECT_EQ(Dumped(made.file(), false, &result).size(), agrees ? 3u : 0u);
+    EXPECT_EQ(absl::StrContains(result.error, "which the HELLO does not offer"), !agrees)
+        << result.error;
+  }
 }
 
 TEST(HawserDumpTest, DamagedRecordingIsReportedWithPosition) {

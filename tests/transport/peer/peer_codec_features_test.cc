@@ -1,4 +1,4 @@
-// Tests that a node uses the extended codec only for a peer whose HELLO offers it.
+// Tests that a node uses short forms only for a peer whose HELLO offers all of them.
 
 #include <gtest/gtest.h>
 
@@ -40,9 +40,12 @@ Form FormOfSecondResponse(uint64_t features) {
   return forms().at(1);
 }
 
-TEST(PeerCodecFeaturesTest, OnlyPeerWithTheFeatureGetsExtendedForms) {
-  EXPECT_EQ(FormOfSecondResponse(kFeaturesOffered), Form::kAppendResponseWithCommit);
-  EXPECT_EQ(FormOfSecondResponse(kFeaturesOffered & ~kFeatureExtendedCodec), Form::kRecord);
+TEST(PeerCodecFeaturesTest, OnlyPeerWithBothFeaturesGetsShortForms) {
+  EXPECT_EQ(FormOfSecondResponse(kRawFeatures), Form::kAppendResponseWithCommit);
+  EXPECT_EQ(FormOfSecondResponse(kFeaturePredicted | kFeatureExtendedCodec),
+            Form::kAppendResponseWithCommit);
+  EXPECT_EQ(FormOfSecondResponse(kFeaturePredicted), Form::kWhole);
+  EXPECT_EQ(FormOfSecondResponse(kFeatureExtendedCodec), Form::kWhole);
 }
 
 }  // namespace

@@ -22,7 +22,7 @@ struct Line {
   // The requirements after the first seconds.
   double share_min;
   int64_t heartbeat_ms_max;          // In addition to half of a round trip.
-  bool acknowledges_seldom = false;  // Only after 64 KiB or 5 ms, as version 0.2.2 does.
+  bool acknowledges_seldom = false;  // Only after 64 KiB or 5 ms.
   ForeignDelay foreign = {};         // Begins when the nodes are connected.
   int64_t loss_every_ms = 0;         // A lost segment delays what follows by a round trip.
   int64_t poll_every_ms = 0;         // Of the receiver.

@@ -100,6 +100,13 @@ TEST_F(SessionHelloTest, UnknownRequiredFeatureIsRefused) {
                 [](Hello* hello) { hello->features_required |= uint64_t{1} << 50; });
 }
 
+TEST_F(SessionHelloTest, OldNodeOfAnotherClusterIsNotToldToUpgrade) {
+  ExpectRefused(CloseReason::kWrongCluster, [](Hello* hello) {
+    hello->cluster_id = "other";
+    hello->features &= ~kFeatureRdmaNotices;
+  });
+}
+
 TEST_F(SessionHelloTest, ZeroIdsAreRefused) {
   ExpectRefused(CloseReason::kBadHello, [](Hello* hello) { hello->node_id = 0; });
   ExpectRefused(CloseReason::kBadHello, [](Hello* hello) { hello->to_node_id = 0; });

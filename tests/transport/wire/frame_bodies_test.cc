@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "tests/support/raw_frames.h"
+#include "transport/wire/wire.pb.h"
 
 namespace hawser {
 namespace {
@@ -74,11 +75,10 @@ TEST(FrameBodiesTest, EveryFieldOfHelloArrives) {
 }
 
 TEST(FrameBodiesTest, EveryFieldOfTheExchangeOfATicketArrives) {
-  const TicketRequest request = {
-      1, 2, "10.1.0.3", "", {4, 5}, RdmaSecurity::kMac, RdmaSecurity::kMac};
+  const TicketRequest request = {1, 2, "10.1.0.3", "", {4, 5}, RdmaSecurity::kMac};
   const Control asked = Decoded(EncodeTicketRequest(request));
   const auto request_fields = [](const TicketRequest& r) {
-    return std::tie(r.request_id, r.epoch, r.source_address, r.nonce, r.security, r.security_max);
+    return std::tie(r.request_id, r.epoch, r.source_address, r.nonce, r.security);
   };
   EXPECT_EQ(asked.kind, Control::Kind::kTicketRequest);
   EXPECT_EQ(request_fields(asked.ticket_request), request_fields(request));
@@ -95,6 +95,23 @@ TEST(FrameBodiesTest, EveryFieldOfTheExchangeOfATicketArrives) {
   EXPECT_EQ(refused.kind, Control::Kind::kTicketRefusal);
   EXPECT_EQ(refused.refusal.request_id, 8u);
   EXPECT_EQ(refused.refusal.reason, CloseReason::kNotBuilt);
+}
+
+// Without this field, Hawser 0.3.5 issues no ticket for an encrypted link.
+TEST(FrameBodiesTest, RequestForATicketSaysThatEncryptionIsSupported) {
+  transport::v1::Control proto;
+  ASSERT_TRUE(proto.ParseFromString(EncodeTicketRequest(TicketRequest())));
+  EXPECT_EQ(proto.rdma_ticket_request().security_max(), transport::v1::RDMA_SECURITY_AEAD);
+}
+
+TEST(FrameBodiesTest, SomeFeaturesMustBeOfferedTogether) {
+  EXPECT_EQ(FeaturesMissing(0), 0u);
+  EXPECT_EQ(FeaturesMissing(kFeaturePredicted), 0u);
+  EXPECT_EQ(FeaturesMissing(kFeatureCompression), 0u);
+  EXPECT_EQ(FeaturesMissing(kFeatureCalls),
+            kFeaturePredicted | kFeatureOwnTypes | kFeatureExtendedCodec | kFeatureRdmaNotices);
+  EXPECT_EQ(FeaturesMissing(kFeatureCompression | kFeaturePredicted), kFeatureExtendedCodec);
+  EXPECT_EQ(FeaturesMissing(kFeatureElections), kFeatureLastingReports);
 }
 
 TEST(FrameBodiesTest, EveryFieldOfOtherControlFramesArrives) {

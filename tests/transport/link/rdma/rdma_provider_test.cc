@@ -116,21 +116,6 @@ TEST_P(RdmaProviderTest, StricterSecurityOfBothMembersApplies) {
   }
 }
 
-// Versions without encryption do not set security_max.
-TEST_P(RdmaProviderTest, NodeWithoutEncryptionIsRefusedIfEncryptionIsRequired) {
-  RdmaPair pair;
-  pair.a.options.rdma_security = RdmaSecurity::kMac;
-  pair.b.options.rdma_security = RdmaSecurity::kAead;
-  pair.Open();
-  auto asked = pair.a.provider->Ask(pair.path(), 0);
-  ASSERT_TRUE(asked.ok());
-  asked->security_max = RdmaSecurity::kMac;
-  std::string text;
-  EXPECT_EQ(pair.b.provider->Issue(pair.parties, *asked, &pair.ticket, &text),
-            CloseReason::kNotBuilt);
-  EXPECT_EQ(text.find("rdma_security is kAead here"), 0u) << text;
-}
-
 TEST_P(RdmaProviderTest, TicketWithLessSecurityThanRequiredIsNotUsed) {
   RdmaPair pair;
   pair.a.options.rdma_security = RdmaSecurity::kAead;
