@@ -5,8 +5,8 @@ package hashicorp
 //
 // So a node that this server has dialed gets a random token with its greeting. It must dial this
 // server, and present the token there, before it can make requests. The connection has tokenByte and
-// the token, and tokenByte as the response. An earlier release or a transport of New cannot do that,
-// and must dial the link itself. An admission ends with the link, which CloseStreams closes.
+// the token, and tokenByte as the response. A transport of New cannot do that, and must dial the link
+// itself. An admission ends with the link, which CloseStreams closes.
 
 import (
 	"context"
@@ -64,16 +64,7 @@ func (a *admission) tokenFor(node uint64) string {
 }
 
 // admits returns true if a node may make a request.
-func (a *admission) admits(node uint64) bool {
-	if a.tokenFor(node) == "" {
-		return true
-	}
-	// The first releases send no address with their greeting, or no greeting.
-	if g := a.transport.routes.connectionTo(node).greeting.Load(); g != nil && !g.isExtended {
-		a.transport.peers.letDial(node)
-	}
-	return false
-}
+func (a *admission) admits(node uint64) bool { return a.tokenFor(node) == "" }
 
 // forget ends the admission of a node whose link has ended.
 func (a *admission) forget(node uint64) {

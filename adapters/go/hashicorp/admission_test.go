@@ -39,7 +39,7 @@ func newGuarded(t *testing.T) (*Transport, *guardedLayer) {
 	return transport, layer
 }
 
-// A transport of New presents no token, like one of an earlier release.
+// A transport of New presents no token.
 func TestServerMakesRequestsOnlyWhileLayerAcceptsIt(t *testing.T) {
 	for name, peer := range map[string]*Transport{
 		"NewOver": newOver(t, anyPort, testOptions(t)), "New": newTransport(t)} {
@@ -71,7 +71,7 @@ func TestDialedLinkServesNothingWithoutRightToken(t *testing.T) {
 	guarded, _ := newGuarded(t)
 	peer := newOver(t, anyPort, testOptions(t))
 	connect(t, guarded, peer)
-	c, _, err := peer.routes.ask(guarded.nodeID, "", patience)
+	c, _, err := peer.routes.ask(guarded.nodeID, patience)
 	must(t, err)
 
 	conn, err := net.Dial("tcp", guarded.address)

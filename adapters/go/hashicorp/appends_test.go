@@ -392,68 +392,6 @@ func TestPipelineUsesShortFormsAndDoesNotWaitForItsConsumer(t *testing.T) {
 	}
 }
 
-// newCallingServer returns a server of the first version, which has appends only as calls.
-func newCallingServer(t *testing.T, handle func(*hawser.Request)) (*hawser.Node, string) {
-	t.Helper()
-	free := newTransport(t)
-	free.Close()
-	options := testOptions(t)
-	options.NodeID, options.Listen = hawser.IDOf(free.address), free.address
-	node, err := hawser.New(options,
-		hawser.Handler{Endpoints: map[string]func(*hawser.Request){"append": handle}})
-	must(t, err)
-	t.Cleanup(func() { node.Close() })
-	return node, free.address
-}
-
-func TestServerOfFirstVersionGetsAppendsAsCallsInParts(t *testing.T) {
-	requests := make(chan *hawser.Request, 1)
-	_, address := newCallingServer(t, func(r *hawser.Request) { requests <- r })
-	leader, to := newTransport(t), raft.ServerAddress(address)
-	connectTo(t, leader, to)
-	_, err := leader.AppendEntriesPipeline("", to)
-	if err != raft.ErrPipelineReplicationNotSupported {
-		t.Error(err)
-	}
-	for refused := range 3 {
-		var response raft.AppendEntriesResponse
-		ended := inBackground(func() error {
-			return leader.AppendEntries("", to, appendOf(1, callPartBytes, 1), &response)
-		})
-		for part := range min(refused+1, 2) {
-			r := receive(t, requests)
-			var request raft.AppendEntriesRequest
-			if err := decode(r.Data, &request); err != nil || request.PrevLogEntry != uint64(1+part) {
-				t.Error(request.PrevLogEntry, err)
-			}
-			r.Respond(encode(nil, &raft.AppendEntriesResponse{Success: part != refused}))
-		}
-		if err := receive(t, ended); err != nil || response.Success != (refused == 2) {
-			t.Errorf("part %d is refused: %+v, %v", refused, response, err)
-		}
-	}
-}
-
-func TestAppendsOfServerOfFirstVersionReachRaftInOrder(t *testing.T) {
-	leader, _ := newCallingServer(t, nil)
-	follower := newTransport(t)
-	node := hawser.IDOf(follower.address)
-	must(t, leader.SetPeer(node, follower.address))
-	var calls []*hawser.Call
-	for index := range uint64(3) {
-		calls = append(calls, leader.Go(node, "append", encode(nil, appendOf(index, 1)), 0, patience))
-	}
-	for index, call := range calls {
-		accept(receive(t, follower.Consumer()))
-		receive(t, call.Done)
-		var response raft.AppendEntriesResponse
-		must(t, errors.Join(call.Err, decode(call.Response, &response)))
-		if !response.Success || response.LastLog != uint64(index) {
-			t.Errorf("%+v", response)
-		}
-	}
-}
-
 func TestAppendThatIsLargerThanTheQueueArrives(t *testing.T) {
 	for _, limit := range []string{"append_queue_bytes_max=65536", "append_queue_messages_max=2"} {
 		// The follower's small window makes the parts wait in the leader's queue.
@@ -485,7 +423,7 @@ func TestAppendThatIsLargerThanTheQueueArrives(t *testing.T) {
 func TestPartThatIsRepeatedAfterItsRefusalHasTheHeader(t *testing.T) {
 	const unknownPeer = 77
 	leader := newTransport(t)
-	s := newStream(leader, unknownPeer, limits{flightBytes: flightBytesMax})
+	s := newStream(leader, unknownPeer, flightBytesMax)
 	if s.sendPart(appendOf(1, 10), 0, 0) == nil {
 		t.Fatal("the part was accepted")
 	}

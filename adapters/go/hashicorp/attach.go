@@ -64,30 +64,13 @@ func (t *Transport) NewRaftWith(config *raft.Config, fsm raft.FSM, logs raft.Log
 	if err != nil {
 		return nil, err
 	}
-	if !t.attach(r, config) {
+	attached := &attachedRaft{Raft: r, id: config.LocalID, protocol: config.ProtocolVersion}
+	if !t.raft.CompareAndSwap(nil, attached) {
 		r.Shutdown()
 		return nil, errAttached
 	}
+	go t.watch(attached)
 	return r, nil
-}
-
-// Attach gives the transport a Raft of raft.NewRaft. Call it once, directly after that function, with
-// the same config. With the option fast_election, the requests of that Raft fail until then, and after
-// a second also those of its leader. Attach then returns the errors of NewRaft, after which the Raft
-// must be shut down. Without the option, it returns nil.
-//
-// Deprecated: Use NewRaft or NewRaftWith, with which ReadBarrier has a lease.
-func (t *Transport) Attach(r *raft.Raft, config *raft.Config) error {
-	err := errors.New("hawser: Attach needs the result of raft.NewRaft and its config")
-	if r != nil && config != nil {
-		if err = t.checkConfig(config); err == nil && !t.attach(r, config) {
-			err = errAttached
-		}
-	}
-	if t.elections == nil {
-		return nil
-	}
-	return err
 }
 
 // checkConfig returns an error if config is not safe with the option fast_election. ReloadConfig
@@ -103,17 +86,6 @@ func (t *Transport) checkConfig(config *raft.Config) error {
 		return fmt.Errorf("%w (the lease is LeaderLeaseTimeout)", err)
 	}
 	return nil
-}
-
-// attach returns false if the transport has another Raft.
-func (t *Transport) attach(r *raft.Raft, config *raft.Config) bool {
-	attached := &attachedRaft{Raft: r, id: config.LocalID, protocol: config.ProtocolVersion}
-	if !t.raft.CompareAndSwap(nil, attached) {
-		return false
-	}
-	t.own.CompareAndSwap(nil, &ownServer{id: config.LocalID, isWrapped: true})
-	go t.watch(attached)
-	return true
 }
 
 // hasFastElection returns true if options set fast_election. hawser.New checks the value.

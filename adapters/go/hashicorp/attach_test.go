@@ -112,7 +112,7 @@ func (v *voter) bootstrap(t *testing.T, members ...*Transport) raft.SnapshotStor
 	return snapshots
 }
 
-// startRaft starts a Raft in term 1, and does not attach it.
+// startRaft starts a Raft in term 1, with raft.NewRaft.
 func (v *voter) startRaft(t *testing.T, members ...*Transport) {
 	snapshots := v.bootstrap(t, members...)
 	var err error
@@ -122,13 +122,18 @@ func (v *voter) startRaft(t *testing.T, members ...*Transport) {
 	t.Cleanup(func() { must(t, v.Shutdown().Error()) })
 }
 
+// start is create for a wrapped transport, whose votes wait for no lease.
 func (v *voter) start(t *testing.T, members ...*Transport) {
-	v.startRaft(t, members...)
-	must(t, v.transport.Attach(v.Raft, v.config))
+	var err error
+	v.Raft, err = v.transport.NewRaftWith(
+		v.config, &raft.MockFSM{}, v.store, v.store, v.bootstrap(t, members...), watched(t, v.transport))
+	must(t, err)
+	t.Cleanup(func() { must(t, v.Shutdown().Error()) })
+	v.transport.lease.start(0)
 	v.awaitRoutes(t, members...)
 }
 
-// create is start with Transport.NewRaft.
+// create starts a Raft in term 1, with Transport.NewRaft.
 func (v *voter) create(t *testing.T, members ...*Transport) {
 	var err error
 	v.Raft, err = v.transport.NewRaft(v.config, &raft.MockFSM{}, v.store, v.store, v.bootstrap(t, members...))
@@ -152,27 +157,14 @@ func expectErrorWith(t *testing.T, err error, text string) {
 	}
 }
 
-func TestFastElectionRefusesUnsafeSettings(t *testing.T) {
-	t.Parallel()
-	v := newVoter(t, time.Second)
-	v.startRaft(t, v.transport)
-	config := *v.config
-	config.LeaderLeaseTimeout += time.Millisecond
-	expectErrorWith(t, v.transport.Attach(v.Raft, &config), "LeaderLeaseTimeout")
-	config.PreVoteDisabled = true
-	expectErrorWith(t, v.transport.Attach(v.Raft, &config), "PreVoteDisabled")
-	must(t, newTransport(t, "fast_election=off").Attach(v.Raft, &config))
-	expectErrorWith(t, v.transport.Attach(nil, v.config), "raft.NewRaft")
-	must(t, v.transport.Attach(v.Raft, v.config))
-	expectErrorWith(t, v.transport.Attach(v.Raft, v.config), "already")
-
+func TestFastElectionIsRefusedBesideOldTransport(t *testing.T) {
 	_, old := raft.NewInmemTransport("")
 	resolve := func(raft.ServerAddress) string { return "127.0.0.1:0" }
 	_, err := NewBeside(old, resolve, testOptions(t, "fast_election=on"))
 	expectErrorWith(t, err, "old transport")
 }
 
-func TestFastElectionWithoutAttachNeitherLeadsNorFollows(t *testing.T) {
+func TestFastElectionWithPlainNewRaftNeitherLeadsNorFollows(t *testing.T) {
 	t.Parallel()
 	const reason = "use Transport.NewRaft"
 	v, other := newVoter(t, longLease), newVoter(t, longLease)
@@ -184,10 +176,6 @@ func TestFastElectionWithoutAttachNeitherLeadsNorFollows(t *testing.T) {
 	expectErrorWith(t, other.appendFrom(v.transport), reason)
 	v.log.await(t, reason)
 	expectErrorWith(t, v.appendFrom(other.transport), reason)
-
-	must(t, v.transport.Attach(v.Raft, v.config))
-	must(t, v.appendFrom(other.transport))
-	must(t, other.appendFrom(v.transport))
 }
 
 // expectSuccessor checks that one of two followers wins term 3 after the fault that lose causes. On

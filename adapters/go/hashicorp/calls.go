@@ -13,8 +13,7 @@ import (
 
 // The names of the endpoints are sent on the wire and must not change.
 const (
-	helloEndpoint      = "hello"  // See greeting.go.
-	appendEndpoint     = "append" // See compat_calls.go.
+	helloEndpoint      = "hello" // See greeting.go.
 	heartbeatEndpoint  = "heartbeat"
 	voteEndpoint       = "vote"
 	preVoteEndpoint    = "prevote"
@@ -78,7 +77,6 @@ type endpointsByName = map[string]func(*hawser.Request)
 func (t *Transport) endpoints() endpointsByName {
 	return endpointsByName{
 		helloEndpoint:      t.greetBack,
-		appendEndpoint:     t.enqueueAppendCall,
 		heartbeatEndpoint:  t.heartbeats.receive,
 		voteEndpoint:       endpointFor[raft.RequestVoteRequest](t),
 		preVoteEndpoint:    endpointFor[raft.RequestPreVoteRequest](t),

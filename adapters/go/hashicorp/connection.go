@@ -14,15 +14,13 @@ import (
 // connection is a node from the time at which it was found until its link is lost. It thus stands for
 // one process. Any goroutine can use it.
 type connection struct {
-	transport     *Transport
-	node          uint64
-	takesMessages atomic.Bool              // False if the node accepts appends only as calls.
-	limits        atomic.Pointer[limits]   // Nil unless takesMessages is set.
-	greeting      atomic.Pointer[greeting] // The latest one. Not nil if the connection has a route.
-	server        serverName
-	awaitsName    atomic.Bool               // awaitName has been started.
-	stockFailed   atomic.Pointer[time.Time] // When a heartbeat has last failed over the stock transport.
-	ended         chan struct{}             // Closed when lost is set.
+	transport   *Transport
+	node        uint64
+	greeting    atomic.Pointer[greeting] // The latest one. Not nil if the connection has a route.
+	server      serverName
+	awaitsName  atomic.Bool               // awaitName has been started.
+	stockFailed atomic.Pointer[time.Time] // When a heartbeat has last failed over the stock transport.
+	ended       chan struct{}             // Closed when lost is set.
 
 	mu     sync.Mutex
 	stream *stream
@@ -34,7 +32,7 @@ func (c *connection) openStream() *stream {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stream == nil || c.stream.hasFailed() {
-		c.stream = newStream(c.transport, c.node, *c.limits.Load())
+		c.stream = newStream(c.transport, c.node, c.greeting.Load().flightBytes)
 		if c.lost != nil {
 			c.stream.abort(c.lost)
 		}
@@ -61,17 +59,8 @@ func (c *connection) checkResponse(id raft.ServerID, response *raft.RPCHeader, e
 	return checkResponder(id, response.ID)
 }
 
-// promise returns for how long the server withholds its vote after a heartbeat. An earlier release
-// does not announce that. It keeps no promise if its program, like this one, wraps the transport.
-func (c *connection) promise() time.Duration {
-	if g := c.greeting.Load(); g.isExtended {
-		return g.promise
-	}
-	if own := c.transport.own.Load(); own != nil && !own.isWrapped {
-		return own.promise
-	}
-	return 0
-}
+// promise returns for how long the server withholds its vote after a heartbeat.
+func (c *connection) promise() time.Duration { return c.greeting.Load().promise }
 
 // err returns why the connection has ended, or nil.
 func (c *connection) err() error {

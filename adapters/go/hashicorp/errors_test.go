@@ -1,7 +1,6 @@
 package hashicorp_test
 
 // Programs that wrap the transport tell its errors apart by their type, with == and with errors.Is.
-// These tests use only what version 0.1 of the module has, and pass with it as well.
 
 import (
 	"errors"

@@ -99,8 +99,6 @@ func (p *stockPipeline) switchIfLinked() error {
 		return nil
 	case err != nil:
 		return err
-	case !c.takesMessages.Load():
-		return raft.ErrPipelineReplicationNotSupported
 	}
 	for began := time.Now(); p.inFlight.Load() > 0 && p.open.Err() == nil; time.Sleep(time.Millisecond) {
 		if time.Since(began) > connectTime {

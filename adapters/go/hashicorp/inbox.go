@@ -154,8 +154,8 @@ func (in *inbox) add(node uint64, m *hawser.Message) error {
 // charge counts an append of a node for memory_bytes_max if it must wait for Raft. Returns false if
 // it must be refused. Requires the lock.
 //
-// One leader alone can exceed its share, because versions before 0.2.2 do not know the flightBytes
-// of this server. They would repeat a refused append from its first part.
+// One leader alone can exceed its share, because the flightBytes of this server limit it. It would
+// repeat a refused append from its first part.
 func (in *inbox) charge(node uint64, bytes int) (hawser.Charge, bool) {
 	if isFull := in.waitingBytes >= inboxBytesMax; isFull || in.current == nil && len(in.waiting) == 0 {
 		return hawser.Charge{}, !isFull

@@ -16,7 +16,6 @@ import (
 	"math/rand/v2"
 	"runtime"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -39,7 +38,6 @@ var (
 // outgoingEntries sends large entries. A transport has one. Any goroutine can use it.
 type outgoingEntries struct {
 	transport *Transport
-	refusals  atomic.Uint64 // Of entries for servers without entryEndpoint.
 
 	mu     sync.Mutex
 	latest map[uint64]*outgoingEntry // By node, until the append with the ticket is sent.

@@ -3,9 +3,7 @@ package hashicorp
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"io"
-	"log/slog"
 	"math/rand/v2"
 	"reflect"
 	"strings"
@@ -208,37 +206,6 @@ func TestRaftGetsNoEntryWhoseContentIsIncomplete(t *testing.T) {
 		m := new(appendEncoder).encodeTicket(1, appendOf(1, 4), ticket)
 		if err := follower.inbox.add(leader.nodeID, m); err != errEntryMissing {
 			t.Errorf("%d bytes: %v", size, err)
-		}
-	}
-}
-
-// lineWriter passes each line of a logger to a channel.
-type lineWriter chan string
-
-func (w lineWriter) Write(line []byte) (int, error) {
-	w <- string(line)
-	return len(line), nil
-}
-
-func TestLargeEntryForServerOfEarlierVersionFailsWithReason(t *testing.T) {
-	free := newTransport(t)
-	free.Close()
-	options := testOptions(t)
-	options.NodeID, options.Listen = hawser.IDOf(free.address), free.address
-	earlier, err := hawser.New(options, hawser.Handler{Endpoints: endpointsByName{
-		helloEndpoint: func(r *hawser.Request) {
-			r.Respond(putBytes(putNumbers(nil, partBytesMax), []byte(free.address)))
-		}}})
-	must(t, err)
-	defer earlier.Close()
-	lines := make(lineWriter, 100)
-	leader := newTransport(t, lowLimitOption)
-	leader.logger = slog.New(slog.NewTextHandler(lines, &slog.HandlerOptions{Level: slog.LevelError}))
-	err = connectTo(t, leader, free.LocalAddr()).appendEntries(appendOf(1, 2*lowLimit),
-		&raft.AppendEntriesResponse{})
-	for _, text := range []string{fmt.Sprint(err), receive(t, lines)} {
-		if !strings.Contains(text, errTakesNoContent.Error()) {
-			t.Error(text)
 		}
 	}
 }

@@ -18,7 +18,7 @@ var errLaterTerm = errors.New("the server has begun a later term")
 // The call returns at once while a majority has accepted heartbeats that were sent within the last
 // 0.9 LeaderLeaseTimeout. Otherwise it calls Raft's Barrier with the timeout, which writes an entry,
 // and returns its error, such as raft.ErrNotLeader. Barrier is also used for the first read of a
-// term, after a failed LeadershipTransfer until the next term, and with NewBeside or Attach.
+// term, after a failed LeadershipTransfer until the next term, and with NewBeside.
 //
 // Only the servers that have a link and use NewRaft or NewRaftWith count for the majority, each for at
 // most its own LeaderLeaseTimeout. A server that lowers that timeout or leaves Hawser must stay down for

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"hawser"
 )
 
 const shortLease = 500 * time.Millisecond
@@ -22,7 +24,9 @@ func newLeader(t *testing.T) (leader, a, b *voter) {
 func (v *voter) lead(t *testing.T, a, b *voter) {
 	for _, follower := range []*voter{a, b} {
 		c := connect(t, v.transport, follower.transport)
-		until(t, "the follower is known", func() bool { return len(c.greeting.Load().server) > 0 })
+		until(t, "the follower is known", func() bool {
+			return follower.transport.own.Load() == nil || len(c.greeting.Load().server) > 0
+		})
 	}
 	v.takeOverFrom(t, a.transport)
 	until(t, "both follow", func() bool { return a.LastIndex() == 2 && b.LastIndex() == 2 })
@@ -63,8 +67,9 @@ func TestFastElectionReadNeedsEntryOfTerm(t *testing.T) {
 
 func TestFastElectionWrappedTransportHasLeaseFromServersThatPromise(t *testing.T) {
 	t.Parallel()
-	leader, wrapped, attached := newVoter(t, longLease), newVoter(t, longLease), newVoter(t, longLease)
-	all := []*Transport{leader.transport, wrapped.transport, attached.transport}
+	leader, wrapped := newVoter(t, longLease), newVoter(t, longLease)
+	plain := newVoterWith(t, longLease, func(hawser.Options) *Transport { return newTransport(t) })
+	all := []*Transport{leader.transport, wrapped.transport, plain.transport}
 	for _, v := range []*voter{leader, wrapped} {
 		fsm, snapshots := &raft.MockFSM{}, v.bootstrap(t, all...)
 		lacksPreVote := struct{ raft.Transport }{v.transport}
@@ -74,10 +79,10 @@ func TestFastElectionWrappedTransportHasLeaseFromServersThatPromise(t *testing.T
 		must(t, err)
 		t.Cleanup(func() { must(t, v.Shutdown().Error()) })
 	}
-	attached.start(t, all...)
-	leader.lead(t, wrapped, attached)
+	plain.startRaft(t, all...)
+	leader.lead(t, wrapped, plain)
 	leader.expectRead(t, false)
-	must(t, leader.sendHeartbeatTo(attached.transport))
+	must(t, leader.sendHeartbeatTo(plain.transport))
 	leader.expectRead(t, false)
 	must(t, leader.sendHeartbeatTo(wrapped.transport))
 	leader.expectRead(t, true)

@@ -1,12 +1,9 @@
 package hashicorp
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/hashicorp/raft"
-
-	"hawser"
 )
 
 const (
@@ -53,27 +50,4 @@ func TestAppendsOfSeveralLeadersShareHalfOfMemory(t *testing.T) {
 			t.Error("dropped appends still count")
 		}
 	}
-}
-
-func TestAppendsOfServerOfFirstVersionShareHalfOfMemory(t *testing.T) {
-	leader, _ := newCallingServer(t, nil)
-	follower := newTransport(t, lowMemoryOption)
-	node := hawser.IDOf(follower.address)
-	must(t, leader.SetPeer(node, follower.address))
-	request := encode(nil, appendOf(1, callPartBytes))
-	var last *hawser.Call
-	for range 4 { // Raft has one, and two wait.
-		last = leader.Go(node, appendEndpoint, request, hawser.Normal, patience)
-	}
-	if receive(t, last.Done); !hasStatus(last.Err, hawser.ServerError) {
-		t.Error(last.Err)
-	}
-}
-
-func TestCallsToServerOfFirstVersionFitIntoMessages(t *testing.T) {
-	_, address := newCallingServer(t, func(r *hawser.Request) {
-		r.Respond(encode(nil, &raft.AppendEntriesResponse{Success: true}))
-	})
-	c := connectTo(t, newTransport(t, lowLimitOption), raft.ServerAddress(address))
-	must(t, c.appendEntries(appendOf(1, slices.Repeat([]int{1000}, 200)...), &raft.AppendEntriesResponse{}))
 }

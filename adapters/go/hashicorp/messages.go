@@ -9,8 +9,8 @@ package hashicorp
 // message of a stream, one with another header, and one with a large entry, which must not be
 // copied, have a context instead. It has the header, followed by the details of each entry. If
 // Commit is lowered, because the message is a part of an append, RejectHint has the leader's commit
-// index. Version 0.2.0 neither sets nor reads it. An entry that was sent ahead is the only one of its
-// message, has no data, and has its ticket in the details. Versions before 0.2.2 refuse these details.
+// index. An entry that was sent ahead is the only one of its message, has no data, and has its ticket
+// in the details.
 //
 // MsgAppResp: To is the number of the stream, and Index is the end of the last append to which it
 // responds. Without a context, it reports the success of one append, with the same header as the

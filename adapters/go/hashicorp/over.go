@@ -27,13 +27,13 @@ import (
 // as can happen in the second after its restart, takes no part in a fast election.
 //
 // Heartbeats take that transport although there is a link, so that they never wait behind entries. They
-// take the link if that fails, or if the other server uses New or Hawser 0.3.0.
+// take the link if that fails, or if the other server uses New.
 //
 // Neither Hawser's handshakes nor a drain delay a request, because all requests take the stock transport
-// while there is no link. A server that runs Hawser with a different Cluster refuses them, unless it
-// runs 0.3.0. The vote requests of a former leader whose appends are still in flight take the stock
-// transport too. If a request fails or stalls there, it is repeated over the link, but a snapshot stays on
-// the transport on which it has begun.
+// while there is no link. A server that runs Hawser with a different Cluster refuses them. The vote
+// requests of a former leader whose appends are still in flight take the stock transport too. If a
+// request fails or stalls there, it is repeated over the link, but a snapshot stays on the transport on
+// which it has begun.
 //
 // A server can make requests only if the layer has accepted a connection from it, whichever of the two
 // has dialed their link.

@@ -57,8 +57,6 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddres
 		return t.openStockPipeline(id, to)
 	case err != nil:
 		return nil, err
-	case !c.takesMessages.Load():
-		return nil, raft.ErrPipelineReplicationNotSupported
 	}
 	return newPipeline(t, c.openStream(), id), nil
 }
@@ -89,11 +87,8 @@ func (t *Transport) AppendEntries(id raft.ServerID, to raft.ServerAddress,
 
 func (c *connection) appendEntries(request *raft.AppendEntriesRequest,
 	response *raft.AppendEntriesResponse) error {
-	switch {
-	case isHeartbeat(request):
+	if isHeartbeat(request) {
 		return c.call(heartbeatEndpoint, hawser.Urgent, request, response)
-	case !c.takesMessages.Load():
-		return c.appendWithCalls(request, response)
 	}
 	f := newFuture(request, response, nil)
 	c.openStream().send(f)

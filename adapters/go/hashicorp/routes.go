@@ -285,7 +285,7 @@ func (r *routes) resume(address string) *connection {
 	if !found || !r.transport.node.Connected(last) || r.hasRouteTo(last) {
 		return nil
 	}
-	c, ownAddress, err := r.ask(last, "", connectTime)
+	c, ownAddress, err := r.ask(last, connectTime)
 	if err != nil || ownAddress != address || r.transport.peers.set(last, address) != nil {
 		return nil
 	}
@@ -329,15 +329,13 @@ func (r *routes) greet(node uint64, address string, timeout time.Duration,
 	if !r.transport.node.Connected(node) && (timeout == 0 || timeout > connectTime) {
 		timeout = connectTime
 	}
-	return r.ask(node, address, timeout)
+	return r.ask(node, timeout)
 }
 
-// ask asks a peer for the address that it has for itself. The result for a server that cannot be
-// asked is `address`.
-func (r *routes) ask(node uint64, address string, timeout time.Duration,
-) (c *connection, ownAddress string, err error) {
+// ask asks a peer for the address that it has for itself.
+func (r *routes) ask(node uint64, timeout time.Duration) (c *connection, ownAddress string, err error) {
 	c = r.connectionTo(node)
-	g, err := c.greet(address, timeout)
+	g, err := c.greet(timeout)
 	if other, ok := err.(otherNodeError); ok {
 		r.lose(node, other.error)
 		return nil, "", err

@@ -42,7 +42,7 @@ func cutNote(field *[]byte, mark string) uint64 {
 	return number
 }
 
-// hasStockPath returns true if both servers use NewOver, and have agreed on this file's protocol.
+// hasStockPath returns true if both servers use NewOver.
 func (c *connection) hasStockPath() bool {
 	return c.transport.layer != nil && c.greeting.Load().takesStockHeartbeats
 }

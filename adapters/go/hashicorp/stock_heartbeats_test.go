@@ -99,20 +99,11 @@ func TestOnlyHeartbeatsTakeStockTransportBesideIdleLink(t *testing.T) {
 	}
 }
 
-func TestHeartbeatsTakeLinkUnlessGreetingAllowsStockTransport(t *testing.T) {
+func TestHeartbeatsToDedicatedPortTakeLink(t *testing.T) {
 	t.Parallel()
 	dedicated, layer := newLinked(t, newTransport(t))
 	if layer.takesStock(t, dedicated.heartbeat) {
 		t.Error("a heartbeat to a server of New has taken the stock transport")
-	}
-
-	earlier, layer := newLinked(t, newOver(t, anyPort, testOptions(t)))
-	c, err := earlier.from.connect(earlier.id, earlier.at)
-	must(t, err)
-	g := &greeting{}
-	must(t, c.readGreeting(earlier.from.putHello(nil), g)) // Of Hawser 0.3.0.
-	if c.greeting.Store(g); layer.takesStock(t, earlier.heartbeat) {
-		t.Error("a heartbeat to an earlier release has taken the stock transport")
 	}
 }
 

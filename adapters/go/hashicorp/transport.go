@@ -7,8 +7,7 @@
 // elections.go implements the option fast_election, and lease.go reads without a round trip.
 // connection.go and greeting.go know which server a node is, and transfer.go checks leadership transfers.
 // over.go, layer.go, probes.go, dial_order.go and admission.go use the program's connections. beside.go,
-// fallback*.go, cluster_mark.go, old_requests.go and stock_heartbeats.go use the stock transport. The
-// files compat_*.go serve servers with earlier releases of Hawser.
+// fallback*.go, cluster_mark.go, old_requests.go and stock_heartbeats.go use the stock transport.
 package hashicorp
 
 import (
@@ -35,12 +34,8 @@ import (
 // memory_bytes_max is below 128 MiB gets a quarter of that instead of 32 MiB.
 //
 // An entry can have any size. The transfer of one above message_bytes_max continues after a lost
-// link, and the follower needs memory for two copies at its end. Both servers need Hawser 0.2.2 for
-// that. The appends that wait for a follower's Raft take at most half of its memory_bytes_max and one
-// more entry, but an earlier leader sends up to 32 MiB.
-//
-// With a member that runs Hawser 0.2.0, each part of a large append commits only up to its own end, so
-// a follower's lag can appear too small.
+// link, and the follower needs memory for two copies at its end. The appends that wait for a follower's
+// Raft take at most half of its memory_bytes_max and one more entry.
 //
 // A snapshot continues after a lost link, and can have fewer bytes than its Size.
 //
@@ -78,19 +73,18 @@ type Transport struct {
 	outgoing   outgoingEntries
 	arrived    arrivedEntries
 
-	flightBytes int // What this server announces as limits.flightBytes.
+	flightBytes int // What this server announces as greeting.flightBytes.
 
 	elections *elections                   // Nil without the option fast_election.
-	raft      atomic.Pointer[attachedRaft] // Nil before NewRaft or Attach.
+	raft      atomic.Pointer[attachedRaft] // Nil before NewRaft.
 	own       atomic.Pointer[ownServer]    // Like raft, but NewRaft sets it before Raft starts.
 
 	hasCertifiedIDs bool          // The node ids are from certificates, and not from addresses.
 	offeredTerm     atomic.Uint64 // The term for which a leader has last asked this server to campaign.
 
-	consumer    chan raft.RPC
-	appendCalls chan appendCall // Of servers that do not send appends as messages.
-	open        context.Context // Ends with Close.
-	close       context.CancelFunc
+	consumer chan raft.RPC
+	open     context.Context // Ends with Close.
+	close    context.CancelFunc
 }
 
 var (
@@ -154,13 +148,12 @@ func start(address string, options hawser.Options, layer *sharedLayer) (*Transpo
 	options.More = withDefaults(options.More)
 	options.NodeID = cmp.Or(nodeOfCertificate(&options), hawser.IDOf(address))
 	t := &Transport{
-		Timeout:     defaultTimeout,
-		address:     address,
-		nodeID:      options.NodeID,
-		layer:       layer,
-		logger:      cmp.Or(options.Logger, slog.Default()),
-		consumer:    make(chan raft.RPC, consumerRequestsMax),
-		appendCalls: make(chan appendCall, appendCallsMax),
+		Timeout:  defaultTimeout,
+		address:  address,
+		nodeID:   options.NodeID,
+		layer:    layer,
+		logger:   cmp.Or(options.Logger, slog.Default()),
+		consumer: make(chan raft.RPC, consumerRequestsMax),
 	}
 	t.hasCertifiedIDs = layer == nil && t.nodeID != hawser.IDOf(address)
 	t.open, t.close = context.WithCancel(context.Background())
@@ -206,7 +199,6 @@ func start(address string, options hawser.Options, layer *sharedLayer) (*Transpo
 	}
 	t.flightBytes = int(min(t.node.MemoryBytesMax()/4, flightBytesMax))
 	go t.inbox.sendResponses()
-	go t.serveAppendCalls()
 	go t.members.follow()
 	return t, nil
 }

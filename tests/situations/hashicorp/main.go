@@ -25,9 +25,6 @@ const (
 // openDiskLog is nil unless the program is built with bolt.go.
 var openDiskLog func(directory string) raft.LogStore
 
-// newOver is nil if the program is built with an earlier release, which lacks hashicorp.NewOver.
-var newOver func(commandLine, *raft.NetworkTransportConfig, net.Addr) raft.Transport
-
 // withZstd compresses the connections of a layer, or of TCP if that is nil. It is nil unless the
 // program is built with zstd.go.
 var withZstd func(layer raft.StreamLayer, listen string, advertised net.Addr) raft.StreamLayer
@@ -41,15 +38,8 @@ type server struct {
 	readBarrier func(timeout time.Duration) error
 }
 
-// currentAdapter has the methods that neither Raft's own transport nor the adapters of the earlier
-// releases have. This program is also built with these releases.
-type currentAdapter interface {
-	NewRaft(*raft.Config, raft.FSM, raft.LogStore, raft.StableStore, raft.SnapshotStore) (*raft.Raft, error)
-	ReadBarrier(time.Duration) error
-}
-
 func newTransport(c commandLine) raft.Transport {
-	isHanded := c.transport == "hawser" && os.Getenv("MEMBER_HANDED") != "" && newOver != nil
+	isHanded := c.transport == "hawser" && os.Getenv("MEMBER_HANDED") != ""
 	if c.transport == "hawser" && !isHanded {
 		options := hawser.Options{Cluster: "situations", Listen: c.listenAddress(), More: c.hawserOptions()}
 		return must(hashicorp.New(c.address, options))
@@ -74,7 +64,7 @@ func newTransport(c commandLine) raft.Transport {
 		config.Stream = withZstd(config.Stream, c.listenAddress(), advertised)
 	}
 	if isHanded {
-		return newOver(c, config, advertised)
+		return overLayer(c, config, advertised)
 	}
 	if config.Stream != nil {
 		return raft.NewNetworkTransportWithConfig(config)
@@ -130,7 +120,7 @@ func start(c commandLine) *server {
 		}
 		check(raft.BootstrapCluster(config, logs, stable, snapshots, transport, founders))
 	}
-	if adapter, ok := transport.(currentAdapter); ok {
+	if adapter, ok := transport.(*hashicorp.Transport); ok {
 		s.raft = must(adapter.NewRaft(config, s.machine, logs, stable, snapshots))
 		s.readBarrier = adapter.ReadBarrier
 	} else {
@@ -140,7 +130,6 @@ func start(c commandLine) *server {
 		}
 		s.raft = must(raft.NewRaft(config, s.machine, logs, stable, snapshots, transport))
 		s.readBarrier = func(timeout time.Duration) error { return s.raft.Barrier(timeout).Error() }
-		attach(transport, s.raft, config)
 	}
 	if s.store != nil {
 		s.store.raft.Store(s.raft)
@@ -149,16 +138,6 @@ func start(c commandLine) *server {
 		s.campaign()
 	}
 	return s
-}
-
-// attach gives the adapter of b5172b0 its Raft.
-func attach(transport raft.Transport, r *raft.Raft, config *raft.Config) {
-	type attacher interface {
-		Attach(*raft.Raft, *raft.Config) error
-	}
-	if adapter, ok := transport.(attacher); ok {
-		check(adapter.Attach(r, config))
-	}
 }
 
 func (s *server) status() (bool, uint64, uint64) {

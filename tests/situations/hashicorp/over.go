@@ -1,5 +1,3 @@
-//go:build !without_over
-
 package main
 
 import (
@@ -13,8 +11,6 @@ import (
 	"hawser"
 	"hawser/hashicorp"
 )
-
-func init() { newOver = overLayer }
 
 // overLayer returns Hawser over the connections of the member, which has its own TLS.
 func overLayer(c commandLine, config *raft.NetworkTransportConfig, advertised net.Addr) raft.Transport {

@@ -11,7 +11,7 @@ import (
 // MaxPool connections to each server after concurrent requests, which would look like a leak. Like the
 // stock transport alone, they also keep their connections to a removed server.
 func (s *server) closeIdleConnections() {
-	// Only NewOver has these clients, and not in the earliest releases.
+	// Only NewOver has these clients.
 	clients := reflect.ValueOf(s.transport).Elem().FieldByName("clients")
 	if !clients.IsValid() || clients.IsNil() {
 		return
