@@ -11,12 +11,11 @@ package rafthttp
 //   - The writes of a sender in a term have consecutive numbers. The leader sends a notice about the
 //     numbers that it has missed or refused, and never takes one of these afterwards.
 //
-// All messages are MsgProp with the term 1, and have no entry or two. No leader of etcd has that term,
-// and earlier releases remove the term only from a proposal with one entry. The Raft of a process
-// that does not know the messages thus ignores them, even if that process has replaced the leader
-// after they were sent. That includes an official etcd, which never responds to a probe, so that writes
-// for it are not bound and never repeated. The messages can take either transport, because neither
-// proof depends on their order. The format is sent on the wire and must not change:
+// All messages are MsgProp with the term 1, and have no entry or two. No leader of etcd has that term.
+// The Raft of a process that does not know the messages thus ignores them, even if that process has
+// replaced the leader after they were sent. That includes an official etcd, which never responds to a
+// probe, so that writes for it are not bound and never repeated. The messages can take either transport,
+// because neither proof depends on their order. The format is sent on the wire and must not change:
 //
 //	         LogTerm   Commit   Index     RejectHint   Reject   Entries
 //	write    term      sender   number                 false    the write, and an empty entry

@@ -199,8 +199,7 @@ func (i *identity) options() map[string]string {
 func (i *identity) trust(id types.ID, certificate []byte) error {
 	block, _ := pem.Decode(certificate)
 	if block == nil {
-		return errors.New("no certificate; beside an earlier release of Hawser, " +
-			"either all members use TLS for peers, or none")
+		return errors.New("no certificate")
 	}
 	parsed, err := x509.ParseCertificate(block.Bytes)
 	if err != nil {

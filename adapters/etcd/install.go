@@ -124,8 +124,10 @@ func (i *installer) readSnapshot(path string, size []byte) (m message, err error
 	if err != nil {
 		return m, err
 	}
-	// Version 0.1 does not send the size.
-	if len(size) == 8 && binary.BigEndian.Uint64(size) != uint64(info.Size()) {
+	if len(size) != 8 {
+		return m, errors.New("the message lacks the size of the snapshot")
+	}
+	if binary.BigEndian.Uint64(size) != uint64(info.Size()) {
 		return m, fmt.Errorf("the snapshot has %d instead of %d bytes", info.Size(),
 			binary.BigEndian.Uint64(size))
 	}

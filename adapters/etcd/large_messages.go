@@ -13,10 +13,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
-	"math"
 	"net"
 	"runtime"
-	"sort"
 	"time"
 
 	"go.etcd.io/etcd/pkg/types"
@@ -33,9 +31,9 @@ const (
 	largeProposalEndpoint = "etcd.propose"
 )
 
-// limitsEndpoint responds with the options message_bytes_max and message_entries_max, or less, in 8 bytes
-// each. Only earlier releases read them. A member has it if and only if it has the two other endpoints.
-const limitsEndpoint = "etcd.limits"
+// orderEndpoint does nothing. Its call waits behind the earlier appends, which content could overtake.
+// The name is sent on the wire and must not change.
+const orderEndpoint = "etcd.limits"
 
 const (
 	// How long a large message may make no progress.
@@ -44,11 +42,7 @@ const (
 	largeSegmentBytes = 1 << 20
 )
 
-var (
-	errLargeMalformed      = errors.New("the large message is malformed")
-	errTakesNoLargeMessage = errors.New("the message exceeds message_bytes_max or " +
-		"message_entries_max, and the member needs Hawser 0.2.2 or later to receive it")
-)
+var errLargeMalformed = errors.New("the large message is malformed")
 
 // fits returns true if an append or a proposal is within the limits of its sender and its receiver.
 func (n *localNode) fits(m *hawser.Message) bool {
@@ -59,24 +53,11 @@ func (n *localNode) fits(m *hawser.Message) bool {
 	return payload <= n.PayloadBytesMax(m.To, len(m.Entries))
 }
 
-func (n *localNode) onLimitsCall(call *hawser.Request) {
-	self := uint64(n.id)
-	entries := sort.Search(math.MaxInt32, func(count int) bool { return n.PayloadBytesMax(self, count+1) < 0 })
-	response := binary.BigEndian.AppendUint64(nil, uint64(n.PayloadBytesMax(self, 0)))
-	call.Respond(binary.BigEndian.AppendUint64(response, uint64(entries)))
-}
-
 // sendLarge returns when a member has queued an append or a proposal for its Raft.
 func (n *localNode) sendLarge(ctx context.Context, m *hawser.Message) error {
-	// This call waits behind the earlier appends, which content could overtake. A member without the
-	// endpoints would also store all content before refusing it.
 	limited, cancel := context.WithTimeout(ctx, largeStallLimit)
 	defer cancel()
-	_, err := n.Call(limited, m.To, limitsEndpoint, nil)
-	if failed := (*hawser.CallError)(nil); errors.As(err, &failed) && failed.Status == hawser.UnknownEndpoint {
-		return errTakesNoLargeMessage
-	}
-	if err != nil {
+	if _, err := n.Call(limited, m.To, orderEndpoint, nil); err != nil {
 		return err
 	}
 	content, size, err := encodeLarge(m)

@@ -27,11 +27,11 @@ const addressPath = "/raft/hawser"
 
 const (
 	// addressesHeader is a header of the response that has the option advertised_addresses, if it is
-	// set. Members that do not know this header use the port in the body.
+	// set. It replaces the port in the body.
 	addressesHeader = "X-Hawser-Addresses"
-	// upgradesHeader is in the requests and responses of members that have upgrade.go.
+	// upgradesHeader is in each request and response. It states that the member has upgrade.go.
 	upgradesHeader = "X-Hawser-Upgrades"
-	// memberHeader has the id of the member that responds. Earlier releases lack it.
+	// memberHeader has the id of the member that responds.
 	memberHeader = "X-Hawser-Member"
 )
 
@@ -47,9 +47,8 @@ var (
 
 // portServer responds to the requests for Hawser at the peer port of this member.
 type portServer struct {
-	node      *localNode
-	peers     *peerTable
-	addRemote func(types.ID, []string)
+	node  *localNode
+	peers *peerTable
 }
 
 // admits returns true if a request is from this cluster and this member runs. It responds otherwise.
@@ -76,26 +75,17 @@ func (s *portServer) serveAddress(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "the request has no valid member id", http.StatusBadRequest)
 		return
 	}
-	isKnown, upgrades := s.peers.noteRequest(from), r.Header.Get(upgradesHeader) != ""
+	s.peers.change(from, (*peer).admit)
 	w.Header().Set(upgradesHeader, upgradeProtocol)
 	w.Header().Set(memberHeader, s.node.id.String())
-	if !s.node.hasPort {
-		if !upgrades {
-			s.serveEarlierRelease(w, r, from, isKnown)
-		}
-		return
-	}
-	if err = s.trustSender(from, r); err != nil {
-		if !upgrades {
-			s.warnOfRequest(r, "refused the certificate of a member", err)
-			http.Error(w, "the certificate is refused: "+err.Error(), http.StatusBadRequest)
-		}
+	// A member without a usable certificate, such as one without TLS, must pass the peer port.
+	if !s.node.hasPort || s.trustSender(from, r) != nil {
 		return
 	}
 	if len(s.node.advertised) > 0 {
 		w.Header().Set(addressesHeader, strings.Join(s.node.advertised, ","))
 	}
-	fmt.Fprintf(w, "%s\n%s", s.node.portFor(r), s.node.identity.certificate())
+	fmt.Fprintf(w, "%s\n%s", s.node.port(), s.node.identity.certificate())
 }
 
 func (s *portServer) warnOfRequest(r *http.Request, message string, err error) {

@@ -7,7 +7,7 @@
 Needs an installed Hawser, and etcd 3.4 or later where Go finds it, such as Debian's
 golang-etcd-server-dev. The import paths of etcd depend on its version, so the overlay uses changed
 copies of the Go files, in the directory of Go's build cache.
-Each FILE is another Go file with the import paths of version 3.4, such as bench/etcd/puts.go.
+Each FILE is another Go file with the import paths of version 3.4, such as a program for tests.
 
 The build does not ask pkg-config. If Hawser is not in /usr/local or /usr, set these variables
 before you build, and keep the last one when you run etcd:

@@ -1,7 +1,7 @@
 package rafthttp
 
 // Applies etcd's rules for peers to links that do not pass the peer port: those through a port of
-// Hawser's own (listen_address, or a member of an earlier release), and those over RDMA.
+// Hawser's own (listen_address), and those over RDMA.
 //
 // A member with such a link requests the address of the other one each second, at its peer URLs. If no
 // such request has succeeded in either direction for as long as etcd lets a connection be silent, the
@@ -18,8 +18,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
-	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
@@ -78,16 +76,6 @@ func (p *peer) admit() {
 	}
 }
 
-// noteRequest records that a request of a member has passed the peer port. Returns false if the URLs
-// of the member are unknown.
-func (t *peerTable) noteRequest(from types.ID) (hasURLs bool) {
-	t.change(from, func(p *peer) {
-		hasURLs = len(p.routes) > 0
-		p.admit()
-	})
-	return hasURLs
-}
-
 // warnIfBarred logs that the link to a connected member is not used.
 func (p *peer) warnIfBarred() {
 	p.table.mu.RLock()
@@ -99,19 +87,13 @@ func (p *peer) warnIfBarred() {
 	}
 }
 
-// portFor returns the port of this member's Hawser at the host to which a request was sent.
-func (n *localNode) portFor(r *http.Request) string {
-	if len(n.advertised) == 0 {
-		_, port, _ := net.SplitHostPort(n.Address())
-		return port
+// port returns the port of this member's Hawser.
+func (n *localNode) port() string {
+	address := n.Address()
+	if len(n.advertised) > 0 {
+		address = n.advertised[0]
 	}
-	requested := url.URL{Host: r.Host}
-	for _, address := range n.advertised {
-		if host, port, _ := net.SplitHostPort(address); host == requested.Hostname() {
-			return port
-		}
-	}
-	_, port, _ := net.SplitHostPort(n.advertised[0])
+	_, port, _ := net.SplitHostPort(address)
 	return port
 }
 

@@ -12,9 +12,9 @@ package rafthttp
 // them and confirms their keep-alives. Such a request of a leader therefore ends with its term.
 //
 // If a write may have been applied, its client gets "request timed out, possibly due to previous leader
-// failure" when the new leader has committed an entry. That happens if the leader was an official etcd,
-// lacked the option or had an earlier release of Hawser, if the write was sent in the first round trip to
-// a new leader, or if its place in the log has arrived as a snapshot.
+// failure" when the new leader has committed an entry. That happens if the leader was an official etcd or
+// lacked the option, if the write was sent in the first round trip to a new leader, or if its place in the
+// log has arrived as a snapshot.
 //
 // As with any etcd, the client waits for its timeout if one of these is lost: a change of the members, a
 // write that meets the very start of a transfer of the leadership that then fails, a write above

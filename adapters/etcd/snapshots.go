@@ -1,7 +1,7 @@
 package rafthttp
 
 // A snapshot is sent as a file that consists of the size of the message, the message and the database. The context of
-// the MsgSnap that announces the file has its size. Version 0.1 neither sends nor reads this size.
+// the MsgSnap that announces the file has its size.
 
 import (
 	"bytes"
@@ -189,8 +189,6 @@ func (j *snapshotJob) awaitInstallation(ctx context.Context, index uint64) error
 		var failed *hawser.CallError
 		isCallError := errors.As(err, &failed)
 		switch {
-		case isCallError && failed.Status == hawser.UnknownEndpoint:
-			return nil // Members of earlier versions report only that they have the file.
 		case isCallError && (failed.Status == hawser.Unavailable || failed.Status == hawser.NotSent):
 			// watch ends the wait if the member stays away.
 		case isCallError:

@@ -150,7 +150,7 @@ func (t *Transport) handler() hawser.Handler {
 		},
 		Endpoints: map[string]func(*hawser.Request){
 			installedEndpoint: installer.onInstalledCall,
-			limitsEndpoint:    t.node.onLimitsCall,
+			orderEndpoint:     func(r *hawser.Request) { r.Respond(nil) },
 		},
 		ContentEndpoints: map[string]func(*hawser.Request){
 			largeAppendEndpoint:   t.receiver.largeEndpoint(raftpb.MsgApp),
@@ -192,7 +192,7 @@ func (t *Transport) Stop() {
 
 // Handler returns the handler for requests below RaftPrefix.
 func (t *Transport) Handler() http.Handler {
-	server := &portServer{node: t.node, peers: &t.peers, addRemote: t.AddRemote}
+	server := &portServer{node: t.node, peers: &t.peers}
 	mux := http.NewServeMux()
 	mux.HandleFunc(addressPath, server.serveAddress)
 	mux.HandleFunc(upgradePath, server.serveUpgrade)

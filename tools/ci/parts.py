@@ -133,7 +133,7 @@ PARTS = (
           *_RUST_SITUATIONS),
          rafts=("openraft", "raft-rs"), compiles=True),
     Part("etcd", "etcd over Hawser",
-         (*_below("adapters/etcd", "bench/etcd", "tests/adapters/etcd"), *_ETCD_SITUATIONS),
+         (*_below("adapters/etcd", "tests/adapters/etcd"), *_ETCD_SITUATIONS),
          rafts=("etcd",)),
     Part("libraft", "C-Raft over Hawser, and the key-value store",
          _below("adapters/libraft", "tools/kv_demo", "tests/adapters/libraft",

@@ -21,7 +21,7 @@ DEBIAN = "/usr/share/gocode/src/go.etcd.io/etcd"
 MODULES = os.path.exists(f"{DEBIAN}/server/main.go")
 DEBIAN_SERVER = "go.etcd.io/etcd/server" if MODULES else "go.etcd.io/etcd"
 GO_TESTS = sorted(glob.glob(os.path.abspath("tests/adapters/etcd/*_test.go")))
-PUTS = os.path.abspath("bench/etcd/puts.go")
+PUTS = os.path.abspath("tests/adapters/etcd/puts.go")
 
 
 class Etcd:

@@ -1,4 +1,4 @@
-"""Starts clusters of three etcd members, for tests/adapters/etcd."""
+"""Starts clusters of three etcd members."""
 
 import json
 import os

@@ -19,7 +19,7 @@ import time
 import unittest
 from unittest import mock
 
-sys.path[:0] = map(os.path.abspath, ("tests/packaging", "bench/etcd", "tests/situations"))
+sys.path[:0] = map(os.path.abspath, ("tests/packaging", "tests/adapters/etcd", "tests/situations"))
 import cluster  # noqa: E402
 import installed  # noqa: E402
 import toolchains  # noqa: E402

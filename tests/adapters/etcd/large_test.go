@@ -199,35 +199,6 @@ func TestRaftGetsNoIncompleteOrMalformedLargeMessage(t *testing.T) {
 	b.expect(t, marker)
 }
 
-func TestEarlierReleasesGetLimitsThatTheNodeAccepts(t *testing.T) {
-	a, _ := startPairWith(t, "", lowLimitOption+" message_entries_max=4")
-	response, err := a.node.Call(a.node.ctx, 2, limitsEndpoint, nil)
-	check(t, err)
-	size, entries := binary.BigEndian.Uint64(response), binary.BigEndian.Uint64(response[8:])
-	if size > lowLimit || size < lowLimit-1024 || entries != 4 {
-		t.Errorf("the limits are %d bytes and %d entries", size, entries)
-	}
-}
-
-func TestLargeAppendForMemberOfEarlierVersionIsLoggedOnce(t *testing.T) {
-	// The limit is that of the sender, and then that of the receiver.
-	for _, options := range [][2]string{{lowLimitOption, "268435456"}, {"", "65536"}} {
-		earlier := startEarlierRelease(t, map[string]string{"message_bytes_max": options[1]},
-			hawser.Handler{})
-		t.Setenv("HAWSER_OPTIONS", options[0])
-		a := startMember(t, 1, loopbackHost)
-		a.AddPeer(2, []string{earlier})
-		waitUntil(t, "the members are connected", func() bool { return a.hasLinkTo(2) })
-		for index := uint64(1); index < 5; index++ {
-			a.Send([]raftpb.Message{appendWith(index, 2*lowLimit)})
-			a.expectWarning(t, "needs Hawser 0.2.2")
-		}
-		if count := a.warnings("needs Hawser 0.2.2"); count != 1 {
-			t.Errorf("%d warnings", count)
-		}
-	}
-}
-
 // startStalled returns a member with little memory, whose Raft takes a message only when it is read.
 func startStalled(t *testing.T) *member {
 	t.Setenv("HAWSER_OPTIONS", lowMemoryOption)

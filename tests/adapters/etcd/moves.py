@@ -3,7 +3,7 @@
 
     tests/adapters/etcd/moves.py OVER_HAWSER OFFICIAL PUTS
 
-The first two are builds of the same version of etcd, and PUTS is bench/etcd/puts.go. Clients write
+The first two are builds of the same version of etcd, and PUTS is puts.go. Clients write
 all the time, and some members return by a snapshot. Each acknowledged write must be applied once.
 """
 

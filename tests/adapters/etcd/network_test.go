@@ -130,7 +130,7 @@ func TestPausesBetweenRefusedUpgradesGrow(t *testing.T) {
 	const attempts = 10
 	begin := time.Now()
 	for lookUps.Load() < 2*attempts && time.Since(begin) < 2*time.Second {
-		a.peers.change(2, (*peer).hurryLookUp)
+		a.peers.change(2, (*peer).wake)
 		time.Sleep(10 * time.Millisecond)
 	}
 	if count, took := upgrades.Load(), time.Since(begin); count > attempts+int64(took/time.Second) {
@@ -162,42 +162,6 @@ func TestOwnPortHasVersionsAndSuitesOfEtcd(t *testing.T) {
 		CipherSuites: []uint16{tls.TLS_RSA_WITH_AES_128_CBC_SHA}}); err == nil {
 		t.Error("rules that Hawser cannot keep are accepted")
 	}
-}
-
-// startEarlierRelease starts a node that has only a port, as member 2 of Hawser 0.2.1 does, and returns
-// its peer URL.
-func startEarlierRelease(t *testing.T, options map[string]string, handler hawser.Handler) string {
-	node, err := hawser.New(
-		hawser.Options{NodeID: 2, Cluster: "7", Listen: "127.0.0.1:0", More: options}, handler)
-	check(t, err)
-	t.Cleanup(func() { node.Close() })
-	mux := http.NewServeMux()
-	mux.HandleFunc(addressPath, func(w http.ResponseWriter, _ *http.Request) {
-		io.WriteString(w, strings.TrimPrefix(node.Address(), "127.0.0.1:")+"\n")
-	})
-	server := httptest.NewServer(mux)
-	t.Cleanup(server.Close)
-	return server.URL
-}
-
-// askAsEarlierRelease returns the response to the request of member 2 for the address.
-func (m *member) askAsEarlierRelease(host string) *httptest.ResponseRecorder {
-	request := httptest.NewRequest("POST", "http://"+host+addressPath, nil)
-	request.Header.Set("X-Etcd-Cluster-ID", "7")
-	request.Header.Set("X-Server-From", "2")
-	response := httptest.NewRecorder()
-	m.Handler().ServeHTTP(response, request)
-	return response
-}
-
-func TestUnknownMemberOfEarlierReleaseIsFoundThroughOthers(t *testing.T) {
-	earlier := startEarlierRelease(t, nil, hawser.Handler{})
-	a := startMember(t, 1, loopbackHost)
-	a.AddPeer(3, []string{serve(t, http.StatusOK, `[{"id":2,"peerURLs":["`+earlier+`"]}]`)})
-	if response := a.askAsEarlierRelease("member1:2380"); response.Code != http.StatusConflict {
-		t.Errorf("the status is %d", response.Code)
-	}
-	waitUntil(t, "there is a link", func() bool { return a.hasLinkTo(2) })
 }
 
 func TestLinesOfHawserHaveTheirLevelInLogOfEtcd(t *testing.T) {
@@ -272,16 +236,6 @@ func TestMemberIsReachedAtItsAdvertisedAddresses(t *testing.T) {
 	b := startMember(t, 2, "127.0.0.2")
 	a.AddPeer(2, b.urls)
 	expectHeartbeatOverHawser(t, a, b)
-}
-
-func TestBodyOfResponseHasAdvertisedPortOfRequestedHost(t *testing.T) {
-	t.Setenv("HAWSER_OPTIONS", ownPortOption+" advertised_addresses=127.0.9.1:2481,127.0.9.2:2482")
-	a := startMember(t, 1, "127.0.0.1")
-	for host, port := range map[string]string{"127.0.9.2:2380": "2482\n", "member1:2380": "2481\n"} {
-		if response := a.askAsEarlierRelease(host); response.Body.String() != port {
-			t.Errorf("%s: %q", host, response.Body)
-		}
-	}
 }
 
 // The name in the URL can lead to the right member by the next lookup.

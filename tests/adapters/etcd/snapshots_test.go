@@ -17,8 +17,6 @@ import (
 	"go.etcd.io/etcd/etcdserver/api/snap"
 	"go.etcd.io/etcd/raft"
 	"go.etcd.io/etcd/raft/raftpb"
-
-	"hawser"
 )
 
 // slowDatabase delivers 10 kB in each millisecond, without end.
@@ -119,19 +117,6 @@ func TestSnapshotThatFollowerDropsFails(t *testing.T) {
 	a.expectWarning(t, "has lost the snapshot")
 }
 
-func TestSnapshotToMemberWithoutEndpointSucceeds(t *testing.T) {
-	arrived := make(chan struct{}, 1)
-	onSnapshot := func(*hawser.Envelope, string) { arrived <- struct{}{} }
-	earlier := startEarlierRelease(t, map[string]string{"snapshot_directory": t.TempDir()},
-		hawser.Handler{SnapshotEnvelope: onSnapshot})
-	a := startMember(t, 1, "127.0.0.1")
-	a.AddPeer(2, []string{earlier})
-	waitUntil(t, "there is a link", func() bool { return a.hasLinkTo(2) })
-	a.sendSmallSnapshot(1)
-	a.expectReport(t, raft.SnapshotFinish)
-	<-arrived
-}
-
 func TestSnapshotToMemberThatHasGoneFails(t *testing.T) {
 	shorten(t, &snapshotAbsenceLimit)
 	a, b := startPair(t, "127.0.0.1")
@@ -216,7 +201,7 @@ func TestMalformedFileOfSnapshotIsRefused(t *testing.T) {
 		prefix := binary.BigEndian.AppendUint64(nil, uint64(test.announced))
 		check(t, os.WriteFile(path, append(prefix, test.content...), 0600))
 		check(t, os.Truncate(path, test.size))
-		_, err := a.installer().readSnapshot(path, nil)
+		_, err := a.installer().readSnapshot(path, binary.BigEndian.AppendUint64(nil, uint64(test.size)))
 		if err == nil || !strings.Contains(err.Error(), test.reason) {
 			t.Errorf("a message of %d bytes: %v", test.announced, err)
 		}
@@ -287,7 +272,7 @@ func TestArrivedSnapshotShrinksWhileItIsCopied(t *testing.T) {
 	check(t, err)
 	defer arrived.Close()
 
-	_, err = a.installer().readSnapshot(path, nil)
+	_, err = a.installer().readSnapshot(path, binary.BigEndian.AppendUint64(nil, uint64(test.size)))
 	check(t, err)
 	stored, err := a.Snapshotter.DBFilePath(1)
 	check(t, err)

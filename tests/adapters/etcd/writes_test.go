@@ -282,7 +282,7 @@ func TestResponseToProbeCountsOnlyForItsTerm(t *testing.T) {
 	}
 }
 
-// Earlier releases pass a proposal to Raft as it is, unless it has exactly one entry.
+// An official etcd passes a proposal to Raft as it is.
 func TestRaftIgnoresMessagesOfBoundWrites(t *testing.T) {
 	s := newWriteScene(t)
 	s.winElection(t)
@@ -291,9 +291,6 @@ func TestRaftIgnoresMessagesOfBoundWrites(t *testing.T) {
 		boundWrite{newTerm, otherSender, 2, nil}.message(oldLeader, 1),
 		lossNotice{newTerm, otherSender, 1, 2}.message(oldLeader, 1),
 	} {
-		if len(m.Entries) == 1 {
-			t.Errorf("an earlier release removes the term of %+v", m)
-		}
 		converted, _ := fromHawser(m)
 		check(t, s.server.Process(s.node.ctx, converted))
 	}

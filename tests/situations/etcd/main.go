@@ -8,11 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"log"
-	"net"
 	"os"
 	"path/filepath"
-	"reflect"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -20,7 +17,6 @@ import (
 
 	"go.etcd.io/etcd/clientv3"
 	"go.etcd.io/etcd/embed"
-	"go.etcd.io/etcd/etcdserver/api/rafthttp"
 	"go.etcd.io/etcd/etcdserver/api/v3client"
 )
 
@@ -90,18 +86,6 @@ func peerSecurity() map[string]any {
 	}
 }
 
-// needsSecondPort returns true if this program is built with Hawser 0.2.1 or earlier.
-func needsSecondPort() bool {
-	_, usesPeerPort := reflect.TypeOf(&rafthttp.Transport{}).Elem().FieldByName("http")
-	return !usesPeerPort
-}
-
-func withNextPort(address string) string {
-	host, port, err := net.SplitHostPort(address)
-	check(err)
-	return net.JoinHostPort(host, strconv.Itoa(must(strconv.Atoi(port))+1))
-}
-
 // hawserEnvironment returns the value of HAWSER_OPTIONS.
 func hawserEnvironment(c commandLine) string {
 	var options []string
@@ -109,10 +93,6 @@ func hawserEnvironment(c commandLine) string {
 		if !strings.HasPrefix(name, "tls_") { // The adapter uses etcd's TLS.
 			options = append(options, name+"="+value)
 		}
-	}
-	if c.listenAddress() != c.address && needsSecondPort() {
-		options = append(options, "listen_address="+withNextPort(c.listenAddress()),
-			"advertised_addresses="+withNextPort(c.address))
 	}
 	// On etcd's port, Hawser uses RDMA only on request.
 	if os.Getenv("HAWSER_CARD") != "" && c.hawserOptions()["rdma_listen_address"] == "" {

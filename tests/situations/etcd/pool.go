@@ -13,9 +13,7 @@ func (s *server) closeIdleConnections() {
 	if stock := transport.FieldByName("http"); stock.IsValid() {
 		transport = reflect.Indirect(stock)
 	}
-	// Hawser 0.2.1 and earlier lack the stock transport.
-	if field := transport.FieldByName("pipelineRt"); field.IsValid() {
-		pool := reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem().Interface()
-		pool.(interface{ CloseIdleConnections() }).CloseIdleConnections()
-	}
+	field := transport.FieldByName("pipelineRt")
+	pool := reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem().Interface()
+	pool.(interface{ CloseIdleConnections() }).CloseIdleConnections()
 }
