@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -28,7 +29,7 @@ var (
 )
 
 // NewRaft is raft.NewRaft for a Raft that uses this transport. The transport then knows the servers
-// of the configuration at all times, and the option fast_election and ReadBarrier work. The vote of
+// of the configuration at all times, and fast_election and the read barriers work. The vote of
 // the server waits for one LeaderLeaseTimeout after New and after a heartbeat, unless the leader is
 // lost or transfers its leadership.
 //
@@ -64,12 +65,14 @@ func (t *Transport) NewRaftWith(config *raft.Config, fsm raft.FSM, logs raft.Log
 	if err != nil {
 		return nil, err
 	}
-	attached := &attachedRaft{Raft: r, id: config.LocalID, protocol: config.ProtocolVersion}
+	attached := &attachedRaft{Raft: r, id: config.LocalID, protocol: config.ProtocolVersion,
+		leaseTimeout: config.LeaderLeaseTimeout}
 	if !t.raft.CompareAndSwap(nil, attached) {
 		r.Shutdown()
 		return nil, errAttached
 	}
 	go t.watch(attached)
+	go t.confirmations.requestHeartbeats(attached)
 	return r, nil
 }
 
@@ -130,12 +133,14 @@ func (t *Transport) watch(r *attachedRaft) {
 	for r.State() != raft.Shutdown {
 		t.elections.onRaftChange(r)
 		t.members.wake()
+		t.confirmations.wake()
 		select {
 		case <-changes:
 		case <-t.open.Done():
 			return
 		}
 	}
+	t.confirmations.wake()
 	// Raft closes its transport only after its last request. The other voters would wait for a
 	// request to a server that is down.
 	if t.elections != nil {
@@ -143,11 +148,13 @@ func (t *Transport) watch(r *attachedRaft) {
 	}
 }
 
-// attachedRaft is the Raft of a transport. None of its own methods waits for Raft's main loop.
+// attachedRaft is the Raft of a transport. Of its own methods, only barrier waits for Raft's main loop.
 type attachedRaft struct {
 	*raft.Raft
-	id       raft.ServerID
-	protocol raft.ProtocolVersion
+	id           raft.ServerID
+	protocol     raft.ProtocolVersion
+	leaseTimeout time.Duration
+	appliedTerm  atomic.Uint64 // The state machine has an entry of this term.
 }
 
 // header returns the header of a request that no server has sent.

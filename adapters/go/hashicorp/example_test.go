@@ -88,7 +88,7 @@ func ExampleTransport_NewRaft() {
 	check(server.Shutdown().Error())
 }
 
-// A leader reads its state machine without a round trip.
+// A leader reads its state machine after a majority has confirmed its leadership.
 func ExampleTransport_ReadBarrier() {
 	read := func(transport *hashicorp.Transport, machine *counter) (int64, error) {
 		if err := transport.ReadBarrier(time.Second); err != nil {

@@ -12,8 +12,9 @@ import (
 
 var errLaterTerm = errors.New("the server has begun a later term")
 
-// ReadBarrier returns nil if this server leads, and its state machine has every write that any
-// server has acknowledged before the call. A read that follows is linearizable.
+// LeaseReadBarrier is ReadBarrier without a round trip, for machines that are never paused. The clock
+// of a paused virtual machine or a suspended system stops, so a replaced leader can allow a stale read
+// when it resumes.
 //
 // The call returns at once while a majority has accepted heartbeats that were sent within the last
 // 0.9 LeaderLeaseTimeout. Otherwise it calls Raft's Barrier with the timeout, which writes an entry,
@@ -23,29 +24,15 @@ var errLaterTerm = errors.New("the server has begun a later term")
 // Only the servers that have a link and use NewRaft or NewRaftWith count for the majority, each for at
 // most its own LeaderLeaseTimeout. A server that lowers that timeout or leaves Hawser must stay down for
 // the earlier timeout, because it forgets its promise in a restart.
-//
-// The clocks must keep running. That of a paused virtual machine or a suspended system stops, so a
-// replaced leader can allow a stale read when it resumes. Where that can happen, use Raft's Barrier.
-//
-// Raft's State does not suffice for a read with any transport. Raft counts its lease from the arrival
-// of responses, and checks it in the loop that writes the log, so a stalled process or a slow disk
-// leaves a replaced leader in that state.
-func (t *Transport) ReadBarrier(timeout time.Duration) error {
+func (t *Transport) LeaseReadBarrier(timeout time.Duration) error {
 	r := t.raft.Load()
 	if r == nil {
-		return errors.New("hawser: ReadBarrier needs a Raft from Transport.NewRaft")
+		return errReadWithoutRaft
 	}
 	if !t.hasSecondPort() && t.lease.isValid(r) {
 		return nil
 	}
-	term := r.CurrentTerm()
-	if err := r.Barrier(timeout).Error(); err != nil {
-		return err
-	}
-	if r.CurrentTerm() == term {
-		t.lease.setApplied(term)
-	}
-	return nil
+	return r.barrier(timeout)
 }
 
 // lease knows until when no other server can be elected, and keeps this server from electing one
@@ -57,7 +44,6 @@ type lease struct {
 	term         uint64
 	supportEnds  map[raft.ServerID]time.Time // Until when each server counts for the lease of term.
 	interrupted  time.Time                   // Appends that were sent before do not count.
-	appliedTerm  uint64                      // The state machine has an entry of this term.
 	transferTerm uint64                      // The leadership of this term was offered to a server.
 }
 
@@ -138,12 +124,6 @@ func (l *lease) interrupt() {
 	clear(l.supportEnds)
 }
 
-func (l *lease) setApplied(term uint64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.appliedTerm = max(l.appliedTerm, term)
-}
-
 // giveUp ends the lease for the current term. The voters do not wait for a lease in a transfer of
 // the leadership, and a TimeoutNow without a response can still arrive. Returns that term, or 0.
 func (l *lease) giveUp(r *attachedRaft) uint64 {
@@ -159,20 +139,12 @@ func (l *lease) giveUp(r *attachedRaft) uint64 {
 func (l *lease) isValid(r *attachedRaft) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	term := l.appliedTerm
-	if l.duration == 0 || term == l.transferTerm || r.State() != raft.Leader || r.CurrentTerm() != term {
+	term := r.appliedTerm.Load()
+	if term == l.transferTerm {
 		return false
 	}
 	now := time.Now()
-	voters, supporters := 0, 0
-	for _, server := range r.GetConfiguration().Configuration().Servers {
-		if server.Suffrage != raft.Voter {
-			continue
-		}
-		voters++
-		if server.ID == r.id || (l.term == term && l.supportEnds[server.ID].After(now)) {
-			supporters++
-		}
-	}
-	return 2*supporters > voters
+	return r.leadsWithMajority(term, func(id raft.ServerID) bool {
+		return l.term == term && l.supportEnds[id].After(now)
+	})
 }

@@ -43,7 +43,7 @@ func (v *voter) awaitLeaseFrom(t *testing.T, follower *voter) {
 func (v *voter) expectRead(t *testing.T, fromLease bool) {
 	t.Helper()
 	last := v.LastIndex()
-	must(t, v.transport.ReadBarrier(patience))
+	must(t, v.transport.LeaseReadBarrier(patience))
 	if got := v.LastIndex() == last; got != fromLease {
 		t.Errorf("the read is from the lease: %v", got)
 	}
@@ -56,13 +56,13 @@ func (v *voter) sendHeartbeatTo(follower *Transport) error {
 
 func TestFastElectionReadNeedsEntryOfTerm(t *testing.T) {
 	leader, a, _ := newLeader(t)
-	if err := a.transport.ReadBarrier(patience); !errors.Is(err, raft.ErrNotLeader) {
+	if err := a.transport.LeaseReadBarrier(patience); !errors.Is(err, raft.ErrNotLeader) {
 		t.Errorf("at a follower: %v", err)
 	}
 	must(t, leader.sendHeartbeatTo(a.transport))
 	leader.expectRead(t, false)
 	leader.expectRead(t, true)
-	expectErrorWith(t, newTransport(t).ReadBarrier(patience), "NewRaft")
+	expectErrorWith(t, newTransport(t).LeaseReadBarrier(patience), "NewRaft")
 }
 
 func TestFastElectionWrappedTransportHasLeaseFromServersThatPromise(t *testing.T) {

@@ -58,7 +58,7 @@ func (t *Transport) serveOld(rpc raft.RPC, handle func(raft.RPC)) {
 }
 
 // serveOldLeader is serveOld for an append, a heartbeat or a snapshot. The server promises nothing
-// with its response, because ReadBarrier counts only the servers with a link.
+// with its response, because a lease counts only the servers with a link.
 func (t *Transport) serveOldLeader(rpc raft.RPC, term uint64, handle func(raft.RPC)) {
 	if err := t.elections.admitOld(term); err != nil {
 		go refuseOld(rpc, err)

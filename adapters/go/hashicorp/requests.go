@@ -65,17 +65,33 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddres
 func (t *Transport) AppendEntries(id raft.ServerID, to raft.ServerAddress,
 	request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) error {
 	t.members.seen.sendAppend(request)
+	if isHeartbeat(request) {
+		heartbeat := t.confirmations.number(request.Term)
+		err := t.sendHeartbeat(id, to, request, response)
+		if err == nil && response.Success {
+			t.confirmations.add(id, heartbeat)
+		}
+		return err
+	}
 	c, err := t.connect(id, to)
 	switch {
-	case err == errUseOldTransport && isHeartbeat(request):
-		return overStock(t, t.stockHeartbeat, (*connection).appendEntries, id, to, request, response)
 	case err == errUseOldTransport:
 		return overStock(t, raft.Transport.AppendEntries, (*connection).appendEntries, id, to, request, response)
 	case err != nil:
 		return err
 	}
-	if !isHeartbeat(request) { // Only a heartbeat delays a vote.
-		return c.checkResponse(id, &response.RPCHeader, c.appendEntries(request, response))
+	return c.checkResponse(id, &response.RPCHeader, c.appendEntries(request, response))
+}
+
+// sendHeartbeat renews the lease if the server has a link. Only a heartbeat delays a vote.
+func (t *Transport) sendHeartbeat(id raft.ServerID, to raft.ServerAddress,
+	request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) error {
+	c, err := t.connect(id, to)
+	switch {
+	case err == errUseOldTransport:
+		return overStock(t, t.stockHeartbeat, (*connection).appendEntries, id, to, request, response)
+	case err != nil:
+		return err
 	}
 	sent := time.Now()
 	promise, err := c.heartbeat(id, to, request, response)

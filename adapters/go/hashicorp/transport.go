@@ -4,7 +4,7 @@
 // is the follower's side, and messages.go has their format. large_entries.go sends the entries that
 // fit into no message. All other requests are calls (calls.go, snapshots.go). routes.go finds the
 // node behind an address. attach.go creates the Raft, members.go passes its configuration to Hawser,
-// elections.go implements the option fast_election, and lease.go reads without a round trip.
+// elections.go implements the option fast_election, and reads.go and lease.go the read barriers.
 // connection.go and greeting.go know which server a node is, and transfer.go checks leadership transfers.
 // over.go, layer.go, probes.go, dial_order.go and admission.go use the program's connections. beside.go,
 // fallback*.go, cluster_mark.go, old_requests.go and stock_heartbeats.go use the stock transport.
@@ -54,24 +54,25 @@ type Transport struct {
 	// for a server, the address of the configuration is used.
 	ServerAddressProvider raft.ServerAddressProvider
 
-	address    string // At which the other servers reach the node.
-	node       *hawser.Node
-	nodeID     uint64
-	logger     *slog.Logger
-	beside     *beside       // Nil if New has created the transport.
-	layer      *sharedLayer  // Nil unless NewOver has created the transport.
-	admission  *admission    // Nil without a layer.
-	clients    *stockClients // Nil without a layer.
-	peers      peers
-	dialOrder  dialOrder
-	routes     routes
-	members    members
-	lease      lease
-	inbox      inbox
-	heartbeats heartbeats
-	snapshots  arrivingSnapshots
-	outgoing   outgoingEntries
-	arrived    arrivedEntries
+	address       string // At which the other servers reach the node.
+	node          *hawser.Node
+	nodeID        uint64
+	logger        *slog.Logger
+	beside        *beside       // Nil if New has created the transport.
+	layer         *sharedLayer  // Nil unless NewOver has created the transport.
+	admission     *admission    // Nil without a layer.
+	clients       *stockClients // Nil without a layer.
+	peers         peers
+	dialOrder     dialOrder
+	routes        routes
+	members       members
+	lease         lease
+	confirmations confirmations
+	inbox         inbox
+	heartbeats    heartbeats
+	snapshots     arrivingSnapshots
+	outgoing      outgoingEntries
+	arrived       arrivedEntries
 
 	flightBytes int // What this server announces as greeting.flightBytes.
 
@@ -163,6 +164,7 @@ func start(address string, options hawser.Options, layer *sharedLayer) (*Transpo
 	t.routes.init(t)
 	t.members.init(t)
 	t.lease.promised = time.Now() // An earlier process can have accepted a heartbeat.
+	t.confirmations.init(t)
 	t.inbox.init(t)
 	t.heartbeats.init(t)
 	t.outgoing.init(t)
@@ -183,7 +185,9 @@ func start(address string, options hawser.Options, layer *sharedLayer) (*Transpo
 		ContentEndpoints: t.guarded(started, t.contentEndpoints()),
 		Envelope: func(e *hawser.Envelope) {
 			<-started
-			t.onMessage(e.Node, &e.Message)
+			if e.Group == appendGroup {
+				t.onMessage(e.Node, &e.Message)
+			}
 		},
 		Connected:   t.onConnected,
 		Unreachable: t.onUnreachable,

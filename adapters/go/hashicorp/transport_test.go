@@ -2,8 +2,6 @@ package hashicorp
 
 import (
 	"bytes"
-	"context"
-	"errors"
 	"log/slog"
 	"runtime"
 	"strings"
@@ -59,21 +57,6 @@ func TestRequestToMissingServerEndsWithEveryTimeout(t *testing.T) {
 	transport := newTransport(t)
 	for _, transport.Timeout = range []time.Duration{0, -time.Second} {
 		expectError(t, func() error { return requestVoteOfMissingServer(transport) })
-	}
-}
-
-func TestAppendsThatRaftDoesNotTakeLeaveEventLoopRunning(t *testing.T) {
-	leader, follower := newTransport(t), newTransport(t)
-	node, request := connect(t, leader, follower).node, encode(nil, &raft.AppendEntriesRequest{})
-	for range 1100 {
-		leader.node.Go(node, "append", request, hawser.Normal, 0)
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	var failed *hawser.CallError
-	_, err := leader.node.Call(ctx, node, "append", request)
-	if !errors.As(err, &failed) || !strings.Contains(failed.Text, "too many appends") {
-		t.Error(err)
 	}
 }
 

@@ -4,6 +4,7 @@ package main
 import (
 	"log"
 	"maps"
+	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
@@ -34,8 +35,8 @@ type server struct {
 	transport raft.Transport
 	machine   *machine
 	store     *store // Nil if the member is measured.
-	// readBarrier returns nil if a read of the machine is linearizable.
-	readBarrier func(timeout time.Duration) error
+	// Each barrier returns nil if a read of the machine is linearizable.
+	readBarrier, leaseReadBarrier func(timeout time.Duration) error
 }
 
 func newTransport(c commandLine) raft.Transport {
@@ -122,7 +123,7 @@ func start(c commandLine) *server {
 	}
 	if adapter, ok := transport.(*hashicorp.Transport); ok {
 		s.raft = must(adapter.NewRaft(config, s.machine, logs, stable, snapshots))
-		s.readBarrier = adapter.ReadBarrier
+		s.readBarrier, s.leaseReadBarrier = adapter.ReadBarrier, adapter.LeaseReadBarrier
 	} else {
 		if !isMeasured && c.mode == "restart" {
 			// A restarted Raft votes at once, although its last process may have renewed a lease.
@@ -130,6 +131,7 @@ func start(c commandLine) *server {
 		}
 		s.raft = must(raft.NewRaft(config, s.machine, logs, stable, snapshots, transport))
 		s.readBarrier = func(timeout time.Duration) error { return s.raft.Barrier(timeout).Error() }
+		s.leaseReadBarrier = s.readBarrier
 	}
 	if s.store != nil {
 		s.store.raft.Store(s.raft)
@@ -151,7 +153,7 @@ func (s *server) write(_ uint64, entry []byte) error {
 }
 
 func (s *server) read() (uint64, error) {
-	if err := s.readBarrier(requestTimeout); err != nil {
+	if err := s.leaseReadBarrier(requestTimeout); err != nil {
 		return 0, err
 	}
 	numbers := s.machine.numbers()
@@ -161,8 +163,13 @@ func (s *server) read() (uint64, error) {
 	return numbers[len(numbers)-1], nil
 }
 
+// length asks a majority or uses the lease, at random.
 func (s *server) length() (uint64, error) {
-	if err := s.readBarrier(requestTimeout); err != nil {
+	barrier := s.readBarrier
+	if rand.IntN(2) == 0 {
+		barrier = s.leaseReadBarrier
+	}
+	if err := barrier(requestTimeout); err != nil {
 		return 0, err
 	}
 	return uint64(len(s.machine.numbers())), nil
