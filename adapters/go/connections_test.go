@@ -97,6 +97,26 @@ func TestCallsUseConnectionsOfProgram(t *testing.T) {
 	}
 }
 
+func TestNodeWithDialerOpensOnlyPortThatIsNamed(t *testing.T) {
+	for _, test := range []struct {
+		options Options
+		hasPort bool
+	}{
+		{Options{}, false},
+		{Options{Listen: "127.0.0.1:0"}, true},
+		{Options{More: map[string]string{"listen_address": "127.0.0.1:0"}}, true},
+	} {
+		options := test.options
+		options.NodeID, options.Cluster, options.Dial = 1, "test", dialTCP
+		node, err := New(options, Handler{})
+		must(t, err)
+		if hasPort := node.Address() != NoListener; hasPort != test.hasPort {
+			t.Errorf("with %+v, the node listens at %s", test.options, node.Address())
+		}
+		node.Close()
+	}
+}
+
 func TestEvidenceArrivesOverCopiedConnection(t *testing.T) {
 	for _, expected := range []Evidence{EvidenceStopped, EvidenceRefused} {
 		t.Run(expected.String(), func(t *testing.T) {

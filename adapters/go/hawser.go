@@ -65,7 +65,9 @@ import (
 type Options struct {
 	NodeID  uint64 // Unique in the cluster, and not 0. IDOf makes an id from a name.
 	Cluster string // Nodes of other clusters are refused.
-	Listen  string // "host:port", or NoListener.
+	// Listen is "host:port", or NoListener. The default is a free port on loopback, and NoListener
+	// if Dial is set.
+	Listen string
 	// A *slog.Logger, or a *log.Logger before Go 1.21. The default is that of its package. It runs
 	// on a goroutine of its own. While it blocks, 1024 lines wait. Further lines, and lines at which
 	// it panics, are dropped, and a warning reports their number when it works again.

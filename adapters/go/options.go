@@ -51,6 +51,9 @@ func (o *Options) lines(handler Handler) (string, error) {
 		fmt.Sprintf("node_id=%d", o.NodeID), "cluster_id=" + o.Cluster, "log_records=true"}
 	if o.Listen != "" {
 		lines = append(lines, "listen_address="+o.Listen)
+	} else if _, isSet := o.find("listen_address"); !isSet && o.Dial != nil {
+		// A port would bypass the checks that the program applies to its connections.
+		lines = append(lines, "listen_address="+NoListener)
 	}
 	// Without a handler for them, the node starts even if it has no place for snapshots.
 	_, hasDirectory := o.find("snapshot_directory")

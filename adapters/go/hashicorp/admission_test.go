@@ -95,3 +95,14 @@ func TestDialedLinkServesNothingWithoutRightToken(t *testing.T) {
 		expectErrorWith(t, err, reason)
 	}
 }
+
+func TestNewOverOpensNoPortThatBypassesLayer(t *testing.T) {
+	t.Parallel()
+	if address := newOver(t, anyPort, testOptions(t)).node.Address(); address != hawser.NoListener {
+		t.Errorf("the node listens at %s", address)
+	}
+	config := configAt(t, anyPort, io.Discard)
+	defer config.Stream.Close()
+	_, err := NewOver(config, testOptions(t, "listen_address=127.0.0.1:0"))
+	expectErrorWith(t, err, "listen_address")
+}

@@ -59,15 +59,17 @@ func NewOver(config *raft.NetworkTransportConfig, options hawser.Options) (*Tran
 	if config == nil || config.Stream == nil {
 		return nil, errors.New("hawser: NewOver needs a config with a Stream, such as that of ListenTCP")
 	}
-	if options.Listen != "" || options.Dial != nil {
-		return nil, errors.New("hawser: remove Options.Listen and Options.Dial; NewOver uses config.Stream")
+	more := withDefaults(options.More)
+	if _, hasPort := more["listen_address"]; hasPort || options.Listen != "" || options.Dial != nil {
+		return nil, errors.New("hawser: remove Options.Listen, Options.Dial and the option listen_address; " +
+			"NewOver uses config.Stream")
 	}
 	address := config.Stream.Addr().String()
 	if strings.Contains(address, ",") {
 		return nil, fmt.Errorf("hawser: the address %q of the server contains a comma", address)
 	}
-	layer := newSharedLayer(config.Stream, cmp.Or(withDefaults(options.More)["cluster_id"], options.Cluster))
-	options.Listen, options.Dial = hawser.NoListener, layer.dialHawser
+	layer := newSharedLayer(config.Stream, cmp.Or(more["cluster_id"], options.Cluster))
+	options.Dial = layer.dialHawser
 	options.Logger = slog.New(probeLog{cmp.Or(options.Logger, slog.Default()).Handler()})
 	t, err := start(address, options.WithAdvertisedAddresses(hawser.AppAddress(address)), layer)
 	if err != nil {
