@@ -52,7 +52,7 @@ type installer struct {
 func (i *installer) onSnapshot(e *hawser.Envelope, path string) {
 	from, header := e.Node, &e.Message
 	m, err := fromHawser(header)
-	if !i.peers.senderState(from).isAccepted() || err != nil || !isSnapshot(&m) {
+	if !i.peers.senderState(from).isAccepted() || e.Group != 0 || err != nil || !isSnapshot(&m) {
 		i.node.warnings.checkRemoval(os.Remove(path))
 		return
 	}

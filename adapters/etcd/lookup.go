@@ -90,7 +90,7 @@ func (s *portServer) serveAddress(w http.ResponseWriter, r *http.Request) {
 
 func (s *portServer) warnOfRequest(r *http.Request, message string, err error) {
 	s.node.warnings.limited(message, "", zap.String("remote-address", r.RemoteAddr),
-		zap.String("remote-peer-id", fmt.Sprintf("%.16s", r.Header.Get("X-Server-From"))),
+		zap.String("remote-peer-id", fmt.Sprintf("%.16q", r.Header.Get("X-Server-From"))),
 		zap.Error(err))
 }
 

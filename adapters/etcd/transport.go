@@ -136,7 +136,11 @@ func (t *Transport) handler() hawser.Handler {
 	installer := &installer{node: t.node, peers: &t.peers, snapshotter: t.Snapshotter,
 		last: make(map[uint64]*installation)}
 	return hawser.Handler{
-		Envelope:         func(e *hawser.Envelope) { t.receiver.onMessage(e.Node, &e.Message) },
+		Envelope: func(e *hawser.Envelope) {
+			if e.Group == 0 {
+				t.receiver.onMessage(e.Node, &e.Message)
+			}
+		},
 		SnapshotEnvelope: installer.onSnapshot,
 		SnapshotEnded:    func(node, _ uint64, err error) { t.node.reportSnapshot(node, err) },
 		Unreachable:      func(node, _ uint64) { t.sender.reportUnreachable(node) },

@@ -111,9 +111,9 @@ func refusalIn(response *http.Response) error {
 	}
 	text, _ := io.ReadAll(io.LimitReader(response.Body, 200)) // The status is enough.
 	if response.StatusCode == http.StatusServiceUnavailable {
-		return fmt.Errorf("%w: %s", errUnavailable, strings.TrimSpace(string(text)))
+		return fmt.Errorf("%w: %q", errUnavailable, strings.TrimSpace(string(text)))
 	}
-	return fmt.Errorf("status %d: %s", response.StatusCode, strings.TrimSpace(string(text)))
+	return fmt.Errorf("status %d: %q", response.StatusCode, strings.TrimSpace(string(text)))
 }
 
 // serveUpgrade gives the connection of a request to the node.

@@ -392,6 +392,31 @@ func TestPipelineUsesShortFormsAndDoesNotWaitForItsConsumer(t *testing.T) {
 	}
 }
 
+func TestErrorOfFollowerReachesLeaderWithoutControlCharacters(t *testing.T) {
+	leader, follower := newPair(t)
+	c := connect(t, leader, follower)
+	ended := inBackground(func() error { return c.appendEntries(appendOf(1, 1), &raft.AppendEntriesResponse{}) })
+	rpc := receive(t, follower.Consumer())
+	rpc.Respond(nil, errors.New("disk\n\x1b[2J\u009b\xffé"))
+	if err := receive(t, ended); err == nil || err.Error() != "disk??[2J?\ufffdé" {
+		t.Errorf("the error is %q", err)
+	}
+}
+
+func TestAppendOfAnotherGroupDoesNotReachRaft(t *testing.T) {
+	leader, follower := newPair(t)
+	for _, group := range []uint64{appendGroup + 1, appendGroup} {
+		m, _ := new(appendEncoder).encode(1, appendOf(group+1, 1))
+		must(t, leader.node.SendEnvelope(&hawser.Envelope{Node: follower.nodeID, Group: group, Message: *m}))
+		// The call waits behind the append.
+		_, err := leader.node.Call(t.Context(), follower.nodeID, helloEndpoint, nil)
+		must(t, err)
+	}
+	if _, got := nextAppend(t, follower); got.PrevLogEntry != appendGroup+1 {
+		t.Errorf("Raft gets the append after %d", got.PrevLogEntry)
+	}
+}
+
 func TestAppendThatIsLargerThanTheQueueArrives(t *testing.T) {
 	for _, limit := range []string{"append_queue_bytes_max=65536", "append_queue_messages_max=2"} {
 		// The follower's small window makes the parts wait in the leader's queue.

@@ -20,7 +20,9 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"strings"
 	"time"
+	"unicode"
 
 	"github.com/hashicorp/raft"
 
@@ -255,7 +257,7 @@ func decodeOutcome(m *hawser.Message) outcome {
 			o.response = &raft.AppendEntriesResponse{}
 			r.readAppendResponse(o.response)
 		case resultError:
-			o.err = errors.New(string(r.rest))
+			o.err = errors.New(printable(string(r.rest)))
 		default:
 			r.fail(errMalformed)
 		}
@@ -265,4 +267,14 @@ func decodeOutcome(m *hawser.Message) outcome {
 		return outcome{err: errMalformed}
 	}
 	return o
+}
+
+// printable returns the text of a peer as valid UTF-8 without control characters. Raft logs it.
+func printable(text string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return '?'
+	}, text)
 }

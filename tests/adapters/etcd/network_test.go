@@ -285,6 +285,22 @@ func TestEachReasonForUnreachedMemberIsLogged(t *testing.T) {
 	other.expectWarning(t, "cluster ID mismatch")
 }
 
+func TestTextOfRefusalIsLoggedWithoutControlCharacters(t *testing.T) {
+	a := startMember(t, 1, loopbackHost)
+	a.AddPeer(2, []string{serve(t, http.StatusForbidden, "no\n\x1b[2J\u009b")})
+	a.expectWarning(t, `status 403: "no\n\x1b[2J\u009b"`)
+}
+
+func TestMessageOfAnotherGroupDoesNotReachRaft(t *testing.T) {
+	a, b := startPair(t, loopbackHost)
+	foreign, own := appendWith(1, 1), appendWith(5, 1)
+	check(t, a.node.SendEnvelope(&hawser.Envelope{Node: 2, Group: 1, Message: toHawser(&foreign)}))
+	_, err := a.node.Call(a.node.ctx, 2, orderEndpoint, nil)
+	check(t, err)
+	a.Send([]raftpb.Message{own})
+	b.expect(t, own)
+}
+
 func TestRepeatedFailureIsLoggedOncePerInterval(t *testing.T) {
 	var requests atomic.Int32
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -272,7 +272,7 @@ func TestArrivedSnapshotShrinksWhileItIsCopied(t *testing.T) {
 	check(t, err)
 	defer arrived.Close()
 
-	_, err = a.installer().readSnapshot(path, binary.BigEndian.AppendUint64(nil, uint64(test.size)))
+	_, err = a.installer().readSnapshot(path, binary.BigEndian.AppendUint64(nil, uint64(len(content)+len(database))))
 	check(t, err)
 	stored, err := a.Snapshotter.DBFilePath(1)
 	check(t, err)

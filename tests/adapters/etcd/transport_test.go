@@ -74,9 +74,7 @@ func TestIncompleteSnapshotIsNotStored(t *testing.T) {
 	}
 }
 
-// TestSizeOfSnapshotIsOptional installs the file of a snapshot with and without its size, which earlier
-// builds do not send.
-func TestSizeOfSnapshotIsOptional(t *testing.T) {
+func TestSnapshotIsInstalledOnlyWithItsSize(t *testing.T) {
 	a := startMember(t, 1, "127.0.0.1")
 	message := snapshotMessage(1)
 	marshalled, _ := message.Marshal()
@@ -87,7 +85,7 @@ func TestSizeOfSnapshotIsOptional(t *testing.T) {
 		size  []byte
 		valid bool
 	}{
-		{nil, true},
+		{nil, false},
 		{[]byte{0, 0, 0, 0, 0, 0, 0, byte(len(file))}, true},
 		{[]byte{0, 0, 0, 0, 0, 0, 0, byte(len(file) + 1)}, false},
 	} {
