@@ -40,6 +40,10 @@ func newLocalNode(id, cluster types.ID, raft Raft, logger *zap.Logger) *localNod
 	return &localNode{id: id, cluster: cluster, raft: raft, warnings: newWarnings(logger), ctx: ctx, cancel: cancel}
 }
 
+// joiningEndpoints are those that a leader calls, which may have joined while this member was away. Only a
+// known member can forward a large proposal, because a leader knows its followers.
+var joiningEndpoints = []string{orderEndpoint, largeAppendEndpoint, installedEndpoint}
+
 // optionsOfEnvironment returns the options in the environment variable HAWSER_OPTIONS, which are
 // separated by spaces, such as "admin_address=127.0.0.1:7101".
 func optionsOfEnvironment() map[string]string {
@@ -79,7 +83,7 @@ func (n *localNode) open(tlsInfo transport.TLSInfo, snapshotter *snap.Snapshotte
 	}
 	n.advertised = splitAddresses(options["advertised_addresses"])
 	n.Node, err = hawser.New(hawser.Options{NodeID: uint64(n.id), Cluster: n.cluster.String(),
-		Logger: n.warnings.Logger, Dial: dial, More: options}, handler)
+		Logger: n.warnings.Logger, Dial: dial, More: options, JoiningEndpoints: joiningEndpoints}, handler)
 	return err
 }
 

@@ -9,10 +9,15 @@ package hawser
 // int64_t hawserGoRelayWrite(uintptr_t, const struct iovec *, size_t);
 // void hawserGoRelayClose(uintptr_t);
 //
-// /* `relay` is a cgo.Handle, or 0 for a connection whose socket the library takes over. */
-// static int add_connection(hawser_node *node, uint64_t dial, int fd, int network_fd,
+// /* `peer` is the proven id, or 0. `relay` is a cgo.Handle, or 0 for a connection whose socket the
+//  * library takes over. */
+// static int add_connection(hawser_node *node, uint64_t dial, uint64_t peer, int fd, int network_fd,
 //                           const char *remote, uintptr_t relay, char *error, size_t bytes) {
 //   const hawser_layer layer = {relay, hawserGoRelayRead, hawserGoRelayWrite, hawserGoRelayClose};
+//   if (peer != 0) {
+//     return hawser_add_proven_connection(node, peer, fd, network_fd, remote, relay ? &layer : NULL,
+//                                         error, bytes);
+//   }
 //   if (relay == 0) return hawser_add_connection(node, dial, fd, network_fd, remote, error, bytes);
 //   return hawser_add_layered_connection(node, dial, fd, network_fd, remote, &layer, error, bytes);
 // }
@@ -43,13 +48,25 @@ func AppAddress(address string) string { return "app://" + address }
 
 // Accept gives the node a connection that the program has accepted from the Options.Dial of another
 // node. That node sends first, and begins with the byte 'P'. The node closes the connection, also if
-// Accept fails. It adds no TLS, and believes the node id that the other side states.
+// Accept fails. It adds no TLS, and believes the node id that the other side states, so use AcceptFrom
+// if the program knows that id. A node without Options.Dial needs Options.Listen, such as NoListener.
 //
 // The node takes over the socket of a *net.TCPConn or a *net.UnixConn, which costs nothing afterwards.
 // It copies the bytes of any other connection, such as a *tls.Conn. A wrapper should have the method
 // NetConn of tls.Conn, which returns the inner connection. The node then finds the socket, and can
 // tell a brief outage from a slow peer.
-func (n *Node) Accept(conn net.Conn) error { return n.addConnection(0, conn) }
+func (n *Node) Accept(conn net.Conn) error { return n.addConnection(0, 0, conn) }
+
+// AcceptFrom is Accept for a connection whose other side has proven to the program that it is the node
+// `peer`, for example with its certificate. The node closes the connection if that side states another
+// id. It returns ErrPeer if peer is 0.
+func (n *Node) AcceptFrom(peer uint64, conn net.Conn) error {
+	if peer == 0 && conn != nil {
+		conn.Close()
+		return setupErrorf(ErrPeer, "the proven id of a connection cannot be 0")
+	}
+	return n.addConnection(0, peer, conn)
+}
 
 // dial handles a HAWSER_DIAL. It runs on a goroutine of its own.
 func (n *Node) dial(id uint64, address string, timeout time.Duration) {
@@ -61,7 +78,7 @@ func (n *Node) dial(id uint64, address string, timeout time.Duration) {
 	defer cancel()
 	conn, err := n.dialer(ctx, address)
 	if err == nil {
-		err = n.addConnection(id, conn)
+		err = n.addConnection(id, 0, conn)
 	}
 	if err != nil {
 		n.failDial(id, err)
@@ -80,8 +97,9 @@ func (n *Node) failDial(id uint64, err error) {
 	C.hawser_fail_dial(n.c, C.uint64_t(id), text, refusedBy)
 }
 
-// addConnection hands over the result of a dial, or with dial 0 an accepted connection.
-func (n *Node) addConnection(dial uint64, conn net.Conn) error {
+// addConnection hands over the result of a dial, or with dial 0 an accepted connection. peer is the
+// id that the program has proven, or 0.
+func (n *Node) addConnection(dial, peer uint64, conn net.Conn) error {
 	if conn == nil {
 		return errors.New("hawser: the connection is nil")
 	}
@@ -92,8 +110,8 @@ func (n *Node) addConnection(dial uint64, conn net.Conn) error {
 		return err
 	}
 	var reason [512]C.char
-	if C.add_connection(n.c, C.uint64_t(dial), C.int(fd), C.int(networkFD), remote, C.uintptr_t(relay),
-		&reason[0], C.size_t(len(reason))) == 0 {
+	if C.add_connection(n.c, C.uint64_t(dial), C.uint64_t(peer), C.int(fd), C.int(networkFD), remote,
+		C.uintptr_t(relay), &reason[0], C.size_t(len(reason))) == 0 {
 		return nil
 	}
 	if hasClosed(n.stopped) {

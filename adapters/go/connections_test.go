@@ -117,6 +117,45 @@ func TestNodeWithDialerOpensOnlyPortThatIsNamed(t *testing.T) {
 	}
 }
 
+func TestProvenConnectionServesOnlyItsNode(t *testing.T) {
+	for name, wrap := range map[string]func(net.Conn) net.Conn{
+		"taken over": func(conn net.Conn) net.Conn { return conn },
+		"copied":     func(conn net.Conn) net.Conn { return struct{ net.Conn }{conn} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			echo := map[string]func(*Request){"echo": func(r *Request) { r.Respond(r.Data) }}
+			server, listener := withoutPort(t, Options{NodeID: 2}, Handler{Endpoints: echo}), listen(t)
+			must(t, errors.Join(server.SetPeer(1), server.SetPeer(3)))
+			go func() {
+				for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+					_ = server.AcceptFrom(1, wrap(conn))
+				}
+			}()
+			call := func(id uint64) (*Node, error) {
+				node := withoutPort(t, Options{NodeID: id, Dial: dialTCP}, Handler{})
+				must(t, node.SetPeer(2, AppAddress(listener.Addr().String())))
+				_, err := node.Call(soon(t), 2, "echo", nil)
+				return node, err
+			}
+			_, err := call(3)
+			expectStatus(t, err, NotSent, "")
+			proven, err := call(1)
+			must(t, err)
+			if !server.DialedBy(1) || server.DialedBy(3) || proven.DialedBy(2) || !proven.Connected(2) {
+				t.Errorf("the link is not known to be dialed by node 1: %s", server.Describe())
+			}
+		})
+	}
+}
+
+func TestProvenIDCannotBeZero(t *testing.T) {
+	near, far := net.Pipe()
+	expectError(t, withoutPort(t, Options{NodeID: 1}, Handler{}).AcceptFrom(0, near), ErrPeer, "0")
+	if _, err := far.Read(make([]byte, 1)); err != io.EOF {
+		t.Error("the connection is not closed: ", err)
+	}
+}
+
 func TestEvidenceArrivesOverCopiedConnection(t *testing.T) {
 	for _, expected := range []Evidence{EvidenceStopped, EvidenceRefused} {
 		t.Run(expected.String(), func(t *testing.T) {

@@ -38,7 +38,7 @@
 //   - [Node.SendSnapshotEnvelope] sends a snapshot that arrives as a MsgSnap with a file.
 //   - [Node.SetPeerOnDemand], [Node.RemovePeer], [Node.SetRemoved] and [IDOf] manage peers.
 //   - [Node.SetRaftView] reports the members that use the stock transport.
-//   - [Node.Accept] and [AppAddress] use the connections of the program.
+//   - [Node.AcceptFrom], [Node.Accept], [Node.DialedBy] and [AppAddress] use the connections of the program.
 //   - [Node.PayloadBytesMax] returns what fits into a message to a peer.
 //   - [Node.Charge] and [Message.Size] limit the queues of received messages.
 //   - [Node.Shutdown] lets the last messages arrive.
@@ -68,6 +68,10 @@ type Options struct {
 	// Listen is "host:port", or NoListener. The default is a free port on loopback, and NoListener
 	// if Dial is set.
 	Listen string
+	// JoiningEndpoints names the endpoints of the Handler that any node of the cluster may call, such as
+	// a leader that this node does not know yet, or a former member. The others end a call with
+	// PermissionDenied unless SetPeer, SetPeerOnDemand or SetMembers has named its node.
+	JoiningEndpoints []string
 	// A *slog.Logger, or a *log.Logger before Go 1.21. The default is that of its package. It runs
 	// on a goroutine of its own. While it blocks, 1024 lines wait. Further lines, and lines at which
 	// it panics, are dropped, and a warning reports their number when it works again.
@@ -78,7 +82,7 @@ type Options struct {
 	// snapshots and the content for Handler.Endpoints.
 	More map[string]string
 	// Dial connects to a peer that has an AppAddress, where the program must pass the connection to
-	// Node.Accept. Each call has a goroutine of its own, and several can run for one address. ctx ends
+	// Node.AcceptFrom. Each call has a goroutine of its own, and several can run for one address. ctx ends
 	// at the time limit of the attempt, or when the node stops. For fast_election=direct, the error
 	// must wrap that of net.Dialer.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
@@ -163,7 +167,7 @@ type Node struct {
 	calls     map[uint64]*Call             // Without a response, by tag.
 	snapshots map[uint64]*snapshotTransfer // Without a result, by id.
 	sendingTo map[destination]bool         // Of the calls of SendSnapshotEnvelope that are running.
-	connected map[uint64]bool              // The connected nodes.
+	connected map[uint64]bool              // Its keys are the connected nodes. True if the node has dialed.
 }
 
 // destination identifies the group of a node.
@@ -257,6 +261,15 @@ func (n *Node) setPeer(id uint64, addresses []string, onDemand bool) error {
 
 // Connected returns true if the node is connected with a peer.
 func (n *Node) Connected(id uint64) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	_, isConnected := n.connected[id]
+	return isConnected
+}
+
+// DialedBy returns true if a peer is connected, and has dialed the present gRPC link. A link that the
+// program has passed to Accept has thus passed the checks of its listener.
+func (n *Node) DialedBy(id uint64) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.connected[id]

@@ -103,6 +103,34 @@ func TestCallReturnsResponseOrError(t *testing.T) {
 	}
 }
 
+func TestNodeThatIsNoPeerCanCallOnlyJoiningEndpoints(t *testing.T) {
+	respond := func(r *Request) { r.Respond(nil) }
+	b, err := New(Options{NodeID: 2, Cluster: "test", JoiningEndpoints: []string{"join", "install"}}, Handler{
+		Endpoints:        map[string]func(*Request){"join": respond, "get": respond},
+		ContentEndpoints: map[string]func(*Request){"install": respond, "put": respond},
+	})
+	must(t, err)
+	defer b.Close()
+	a := create(t, 1, Handler{}, nil)
+	must(t, a.SetPeer(2, b.Address()))
+	call := func(endpoint string) error {
+		_, err := a.Call(soon(t), 2, endpoint, nil)
+		return err
+	}
+	stream := func(endpoint string) error {
+		_, err := a.CallWithContent(soon(t), 2, endpoint, nil, strings.NewReader("x"), ContentTimeouts{})
+		return err
+	}
+	must(t, errors.Join(call("join"), stream("install")))
+	expectStatus(t, call("get"), PermissionDenied, "")
+	expectStatus(t, stream("put"), PermissionDenied, "")
+	must(t, b.SetPeer(1))
+	must(t, errors.Join(call("get"), stream("put")))
+
+	_, err = New(Options{NodeID: 3, Cluster: "test", JoiningEndpoints: []string{"missing"}}, Handler{})
+	expectError(t, err, ErrOptions, "missing")
+}
+
 func TestCallsEndWhenNodeIsClosed(t *testing.T) {
 	a, _ := pair(t, Handler{Endpoints: map[string]func(*Request){"silence": func(r *Request) {}}})
 	call := a.Go(2, "silence", nil, Normal, 0)

@@ -188,7 +188,7 @@ func (n *Node) handleEvent(record *C.hawser_record) {
 		connected := record.kind == C.HAWSER_CONNECTED
 		n.mu.Lock()
 		if connected && !hasClosed(n.stopped) {
-			n.connected[node] = true
+			n.connected[node] = event.messages == 1
 		} else {
 			delete(n.connected, node)
 		}

@@ -68,29 +68,37 @@ func (o *Options) lines(handler Handler) (string, error) {
 			return "", setupErrorf(ErrOptions, "the option %.100q contains a NUL or a line break", line)
 		}
 	}
-	endpoints, err := endpointList(handler.Endpoints)
-	if err != nil {
-		return "", err
+	for option, names := range map[string][]string{
+		"endpoints":         namesOf(handler.Endpoints),
+		"content_endpoints": namesOf(handler.ContentEndpoints),
+		"joining_endpoints": o.JoiningEndpoints,
+	} {
+		list, err := endpointList(names)
+		if err != nil {
+			return "", err
+		}
+		lines = append(lines, option+"="+list)
 	}
-	contentEndpoints, err := endpointList(handler.ContentEndpoints)
-	if err != nil {
-		return "", err
-	}
-	lines = append(lines, "endpoints="+endpoints, "content_endpoints="+contentEndpoints)
 	return strings.Join(lines, "\n"), nil
 }
 
-// endpointList returns the names of endpoints as the value of an option.
-func endpointList(endpoints map[string]func(*Request)) (string, error) {
+func namesOf(endpoints map[string]func(*Request)) []string {
 	var names []string
 	for name := range endpoints {
+		names = append(names, name)
+	}
+	sort.Strings(names)
+	return names
+}
+
+// endpointList returns the names of endpoints as the value of an option.
+func endpointList(names []string) (string, error) {
+	for _, name := range names {
 		if strings.ContainsAny(name, lineEnders+",") {
 			return "", setupErrorf(ErrOptions,
 				"the endpoint %.100q contains a comma, a NUL or a line break", name)
 		}
-		names = append(names, name)
 	}
-	sort.Strings(names)
 	// The outer commas keep hawser_create from removing spaces that belong to a name.
 	return "," + strings.Join(names, ",") + ",", nil
 }

@@ -13,16 +13,11 @@ import (
 	"crypto/rand"
 	"crypto/subtle"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net"
-	"strconv"
-	"strings"
 	"sync"
-
-	"hawser"
 )
 
 const (
@@ -54,7 +49,7 @@ func (a *admission) tokenFor(node uint64) string {
 	if isKnown {
 		return token
 	}
-	if !hasAcceptedLink(a.transport.node, node) {
+	if !a.transport.node.DialedBy(node) {
 		random := make([]byte, tokenBytes/2)
 		rand.Read(random)
 		token = hex.EncodeToString(random)
@@ -91,31 +86,6 @@ func (a *admission) redeem(presented []byte) bool {
 		if subtle.ConstantTimeCompare([]byte(token), presented) == 1 {
 			a.tokens[node] = ""
 			return true
-		}
-	}
-	return false
-}
-
-// hasAcceptedLink returns true if the gRPC link to a peer is one that the peer has dialed. A link
-// that this node has dialed shows its AppAddress.
-func hasAcceptedLink(node *hawser.Node, peer uint64) bool {
-	var status struct {
-		Streams []struct {
-			Node  string
-			Links []struct {
-				Kind   string
-				Remote string `json:"remote_address"`
-			}
-		}
-	}
-	if json.Unmarshal(node.Describe(), &status) != nil {
-		return false
-	}
-	for _, stream := range status.Streams {
-		for _, link := range stream.Links {
-			if stream.Node == strconv.FormatUint(peer, 10) && link.Kind == "LINK_GRPC" {
-				return link.Remote != "" && !strings.HasPrefix(link.Remote, hawser.AppAddress(""))
-			}
 		}
 	}
 	return false

@@ -22,6 +22,13 @@ const (
 	entryEndpoint      = "entry" // See large_entries.go.
 )
 
+// joiningEndpoints are those that a server needs before it knows the caller. A server that joins has no
+// configuration, one that lags can miss its leader, and the transport of a plain raft.NewRaft knows
+// nobody after a restart. Each of them must follow that leader and be able to vote, or to succeed it.
+// Raft decides on these requests, as with the stock transport, and no response has data of the log.
+var joiningEndpoints = []string{helloEndpoint, heartbeatEndpoint, snapshotEndpoint, entryEndpoint,
+	voteEndpoint, preVoteEndpoint, timeoutNowEndpoint}
+
 // call sends a request and waits for the response.
 func (c *connection) call(endpoint string, lane hawser.Lane, request, response any) error {
 	write := func(to []byte) []byte { return encode(to, request) }

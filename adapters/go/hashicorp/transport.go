@@ -148,6 +148,7 @@ func start(address string, options hawser.Options, layer *sharedLayer) (*Transpo
 	}
 	options.More = withDefaults(options.More)
 	options.NodeID = cmp.Or(nodeOfCertificate(&options), hawser.IDOf(address))
+	options.JoiningEndpoints = joiningEndpoints
 	t := &Transport{
 		Timeout:  defaultTimeout,
 		address:  address,

@@ -14,6 +14,7 @@ import (
 	"testing/iotest"
 	"time"
 
+	"go.etcd.io/etcd/raft"
 	"go.etcd.io/etcd/raft/raftpb"
 
 	"hawser"
@@ -197,6 +198,26 @@ func TestRaftGetsNoIncompleteOrMalformedLargeMessage(t *testing.T) {
 	marker := appendWith(50, 1)
 	check(t, exactly(contentOf(marker)))
 	b.expect(t, marker)
+}
+
+func TestUnknownMemberCanLeadButCannotForwardLargeProposal(t *testing.T) {
+	t.Setenv("HAWSER_OPTIONS", lowLimitOption)
+	a, b := startMember(t, 1, loopbackHost), startMember(t, 2, loopbackHost)
+	a.AddPeer(2, b.urls)
+	waitUntil(t, "there is a link", func() bool { return a.hasLinkTo(2) })
+	large := appendWith(1, 2*lowLimit)
+	a.Send([]raftpb.Message{large})
+	b.expect(t, large)
+	a.sendSmallSnapshot(1)
+	a.expectReport(t, raft.SnapshotFinish)
+
+	proposal := proposalWith(2 * lowLimit)
+	converted := toHawser(&proposal)
+	var failed *hawser.CallError
+	err := a.node.sendLarge(a.node.ctx, &converted)
+	if !errors.As(err, &failed) || failed.Status != hawser.PermissionDenied {
+		t.Errorf("the proposal ends with %v", err)
+	}
 }
 
 // startStalled returns a member with little memory, whose Raft takes a message only when it is read.
