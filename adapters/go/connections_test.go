@@ -72,6 +72,7 @@ func TestCallsUseConnectionsOfProgram(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			echo := map[string]func(*Request){"echo": func(r *Request) { r.Respond(r.Data) }}
 			two, listener := withoutPort(t, Options{NodeID: 2}, Handler{Endpoints: echo}), listen(t)
+			must(t, two.SetPeer(1))
 			go acceptFor(two, listener, wrap)
 			one := withoutPort(t, Options{NodeID: 1, Dial: func(ctx context.Context, address string) (net.Conn, error) {
 				conn, err := dialTCP(ctx, strings.TrimPrefix(address, "two/"))

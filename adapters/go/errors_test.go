@@ -85,7 +85,7 @@ func newScene(t *testing.T, directory string) *scene {
 	}
 	s.from, s.to = create(1), create(2)
 	// Node 3 is refused, because node 2 is at its address.
-	err := errors.Join(s.from.SetPeer(2, s.to.Address()), s.from.SetPeer(3, s.to.Address()))
+	err := errors.Join(s.to.SetPeer(1), s.from.SetPeer(2, s.to.Address()), s.from.SetPeer(3, s.to.Address()))
 	if err = errors.Join(err, s.call(2, "ok")); err != nil {
 		t.Fatal(err)
 	}

@@ -19,7 +19,7 @@ func connectedPair(handler hawser.Handler) (one, two *hawser.Node) {
 	if two, err = hawser.New(hawser.Options{NodeID: 2, Cluster: "orders"}, handler); err != nil {
 		log.Fatal(err)
 	}
-	if err = one.SetPeer(2, two.Address()); err != nil {
+	if err = errors.Join(one.SetPeer(2, two.Address()), two.SetPeer(1)); err != nil {
 		log.Fatal(err)
 	}
 	for !one.Connected(2) {

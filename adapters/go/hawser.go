@@ -268,7 +268,8 @@ func (n *Node) Connected(id uint64) bool {
 }
 
 // DialedBy returns true if a peer is connected, and has dialed the present gRPC link. A link that the
-// program has passed to Accept has thus passed the checks of its listener.
+// program has passed to Accept has thus passed the checks of its listener. The first messages and
+// calls of a link can arrive before the peer counts as connected.
 func (n *Node) DialedBy(id uint64) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -1,6 +1,7 @@
 package hawser
 
 import (
+	"errors"
 	"log/slog"
 	"runtime"
 	"strings"
@@ -26,7 +27,7 @@ func TestBrokenLoggerStopsNeitherCallsNorClose(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err = a.SetPeer(2, b.Address()); err != nil {
+		if err = errors.Join(b.SetPeer(uint64(10+i)), a.SetPeer(2, b.Address())); err != nil {
 			t.Fatal(err)
 		}
 		if _, err = a.Call(soon(t), 2, "echo", nil); err != nil {

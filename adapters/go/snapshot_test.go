@@ -160,7 +160,7 @@ func TestTwoNodesSendDataToThirdAtOnce(t *testing.T) {
 		r.Respond(first)
 	}}})
 	c := create(t, 3, Handler{}, nil)
-	if err := c.SetPeer(2, b.Address()); err != nil {
+	if err := errors.Join(b.SetPeer(3), c.SetPeer(2, b.Address())); err != nil {
 		t.Fatal(err)
 	}
 	const size = 32 << 20 // More than the sender buffers, so the receiver has opened the transfer.

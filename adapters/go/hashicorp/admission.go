@@ -18,11 +18,15 @@ import (
 	"io"
 	"net"
 	"sync"
+
+	"hawser"
 )
 
 const (
 	tokenByte  = 'T'
 	tokenBytes = 32
+	// earlyGreetingsMax limits the greetings of a node that wait for the report of its link.
+	earlyGreetingsMax = 8
 )
 
 // The text of errNotAdmitted is sent on the wire and must not change.
@@ -33,6 +37,7 @@ var errNotAdmitted = errors.New("hawser: the server has accepted no connection f
 // goroutine of the event loop.
 type admission struct {
 	transport *Transport
+	early     map[uint64][]*hawser.Request // The postponed greetings, by node.
 
 	mu     sync.Mutex
 	tokens map[uint64]string // By connected node. The token of an admitted node is "".
@@ -46,16 +51,45 @@ func (a *admission) tokenFor(node uint64) string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	token, isKnown := a.tokens[node]
-	if isKnown {
-		return token
-	}
-	if !a.transport.node.DialedBy(node) {
+	switch {
+	case isKnown && token == "":
+	case a.transport.node.DialedBy(node):
+		token = ""
+		a.tokens[node] = token
+	case !isKnown:
 		random := make([]byte, tokenBytes/2)
 		rand.Read(random)
 		token = hex.EncodeToString(random)
+		a.tokens[node] = token
 	}
-	a.tokens[node] = token
 	return token
+}
+
+// postpones returns true if it keeps a greeting until the node reports who has dialed the link. A call
+// can precede that report, but its response could not leave earlier.
+func (a *admission) postpones(r *hawser.Request) bool {
+	if a == nil || a.transport.node.Connected(r.From) {
+		return false
+	}
+	if early := a.early[r.From]; len(early) < earlyGreetingsMax {
+		a.early[r.From] = append(early, r)
+	} else { // The oldest one probably belongs to a link that has failed.
+		early[0].Fail(hawser.ServerError, errNotAdmitted.Error())
+		a.early[r.From] = append(early[1:], r)
+	}
+	return true
+}
+
+// onConnected responds to the greetings that have waited for a node's link.
+func (a *admission) onConnected(node uint64) {
+	if a == nil {
+		return
+	}
+	early := a.early[node]
+	delete(a.early, node)
+	for _, r := range early {
+		a.transport.greetBack(r)
+	}
 }
 
 // admits returns true if a node may make a request.

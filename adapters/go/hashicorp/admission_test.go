@@ -96,6 +96,19 @@ func TestDialedLinkServesNothingWithoutRightToken(t *testing.T) {
 	}
 }
 
+func TestAcceptedLinkNeedsNoToken(t *testing.T) {
+	t.Parallel()
+	for range 20 { // The greeting usually precedes the report of the link.
+		guarded, _ := newGuarded(t)
+		c := connect(t, newOver(t, anyPort, testOptions(t)), guarded)
+		if token := c.greeting.Load().token; len(token) > 0 {
+			t.Fatal("a server that has dialed the link gets a token")
+		}
+		guarded.Close()
+		c.transport.Close()
+	}
+}
+
 func TestNewOverOpensNoPortThatBypassesLayer(t *testing.T) {
 	t.Parallel()
 	if address := newOver(t, anyPort, testOptions(t)).node.Address(); address != hawser.NoListener {

@@ -36,6 +36,9 @@ type ownServer struct {
 
 // greetBack responds to a call of helloEndpoint, on the goroutine of the event loop.
 func (t *Transport) greetBack(r *hawser.Request) {
+	if t.admission.postpones(r) {
+		return
+	}
 	t.routes.remember(r.From, string(r.Data))
 	t.layer.onGreeting()
 	token := t.admission.tokenFor(r.From)

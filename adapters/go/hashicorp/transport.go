@@ -172,7 +172,8 @@ func start(address string, options hawser.Options, layer *sharedLayer) (*Transpo
 	t.arrived.init(t)
 	if layer != nil {
 		layer.transport = t
-		t.admission = &admission{transport: t, tokens: map[uint64]string{}}
+		t.admission = &admission{transport: t, early: map[uint64][]*hawser.Request{},
+			tokens: map[uint64]string{}}
 	}
 	if hasFastElection(options.More) {
 		t.elections = &elections{transport: t, isDirect: options.More["fast_election"] == "direct"}
@@ -261,6 +262,7 @@ func (t *Transport) onConnected(node uint64, connected bool, _ string) {
 	t.snapshots.setConnected(node, connected)
 	if connected {
 		t.peers.connected.Store(node, nil)
+		t.admission.onConnected(node)
 		return
 	}
 	t.peers.connected.Delete(node)
