@@ -235,6 +235,7 @@ void Admission::OnBack(Handshake* back) {
 
 void Admission::HandOver(Handshake* handshake) {
   HandedConnection connection;
+  connection.node = handshake->server;
   connection.socket = fcntl(DescriptorOfStream(handshake->stream.get()), F_DUPFD_CLOEXEC, 0);
   if (connection.socket < 0) return Fail(handshake, std::strerror(errno));
   if (!handshake->dials.empty()) {

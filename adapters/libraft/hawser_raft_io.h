@@ -153,8 +153,9 @@ int hawser_raft_io_init(struct raft_io* io, struct uv_loop_s* loop, const char* 
 
 /* Makes all connections with `transport`, which the application would pass to raft_uv_init. Hawser
  * then opens no port and adds no TLS, and two servers exchange messages only after each has dialed
- * the other and accepted a connection from it. Call it before raft_init, on all servers, and leave
- * listen_address empty. Also works for a raft_io of the C++ interface.
+ * the other and accepted a connection from it. A server must have the id that `transport` reports
+ * for it. Call it before raft_init, on all servers, and leave listen_address empty. Also works for
+ * a raft_io of the C++ interface.
  *
  * Like raft_uv, `io` initializes, starts and closes `transport`, uses its field `data`, and frees
  * its streams with raft_free. The streams must be TCP or Unix sockets that work in both directions.

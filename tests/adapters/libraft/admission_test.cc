@@ -184,6 +184,17 @@ TEST_F(SharedPortTest, OtherServerAtTheAddressIsNamed) {
   EXPECT_TRUE(AwaitReason("server 2 is at this address")) << Streams();
 }
 
+TEST_F(SharedPortTest, ServerWithAnotherIdThanTheApplicationReportsGetsNoLink) {
+  RaftNode* const first = NewNode();
+  RaftNode* const second = NewNode();
+  ports_.try_emplace(2, loop_.get(), /*id=*/9, second->address());
+  first->Start({first, second});
+  second->Start({first, second});
+  const auto is_refused = [&] { return absl::StrContains(Streams(), "unauthenticated"); };
+  ASSERT_TRUE(loop_.RunUntil([&] { return IsUp(1, 2) || is_refused(); })) << Streams();
+  EXPECT_FALSE(IsUp(1, 2) || IsUp(2, 1));
+}
+
 TEST_F(SharedPortTest, StockServerIsRefusedInBothDirections) {
   RaftNode* const node = StartAlone();
   const int socket = SharedPort::Open(node->address(), 2, "stock");
