@@ -390,7 +390,7 @@ int CheckFabric(const std::vector<std::string>& command) {
 int ServeLeader(const std::vector<std::string>& hosts) {
   SocketAddress leader;
   if (hosts.size() != 2 || !ToSocketAddress(hosts[1], 0, &leader) ||
-      IsWildcard(HostOf(leader.get()))) {
+      IsWildcard(hawser::HostOf(leader.get()))) {
     return PrintError(
         "--serve needs the IP address of this machine and that of the leader, for example "
         "--serve=10.0.0.2,10.0.0.1");
