@@ -48,6 +48,16 @@ impl Endpoint {
         Self::Install.names().into_iter().chain([LARGE_ENTRY])
     }
 
+    /// Returns the names for the option `joining_endpoints`.
+    ///
+    /// A new or lagging member does not know its leader until it has got that leader's entries or snapshot. It must
+    /// also vote for a candidate that it does not know, or a majority could be left without a leader. Only a transfer
+    /// of the leadership is useless to a member that lacks the membership.
+    pub(crate) fn names_for_joining() -> impl Iterator<Item = &'static str> {
+        let all = Self::names_without_content().chain(Self::names_with_content());
+        all.filter(|name| Self::named(name) != Some(Self::Transfer))
+    }
+
     /// Returns the name to call for a group, and adds the group to the request if necessary.
     pub(crate) fn address(self, group: u64, request: &mut Vec<u8>) -> &'static str {
         let [short, prefixed] = self.names();

@@ -35,7 +35,7 @@ const DEFAULTS: [(&str, &str); 3] = [
 /// Entries travel as MsgApp, so the codec and compression apply to them, and the status shows how far each
 /// follower is behind. Heartbeats and votes overtake them: they wait about 1 ms on a full link, and up to about
 /// 20 ms on a slow or long one. openraft 0.9 responds to a heartbeat only after its log has stored the
-/// entries that it got before, which can be 16 MiB. To keep `ReadIndex` and lease reads safe, the network can delay
+/// entries that it got before. To keep `ReadIndex` and lease reads safe, the network can delay
 /// the last write of a burst by one round trip.
 ///
 /// A connected follower has at least 10 minutes to store entries or to install a snapshot. Its requests fail
@@ -141,7 +141,8 @@ impl<D: AnySnapshot> Network<D> {
     /// warning if the membership has an address for it.
     ///
     /// With [`Options::dialer`], the program dials all addresses in the membership. Pass the connections that it
-    /// accepts to [`Node::accept`] of [`Network::node`]. A member can make requests only after such a connection.
+    /// accepts to [`Node::accept_from`] or [`Node::accept`] of [`Network::node`]. A member can make requests only
+    /// after such a connection.
     ///
     /// If this server has dialed the link, the member must therefore dial back once, and its first requests wait
     /// for that check. A member cannot dial back if it lacks this server's address, or if its options have no
@@ -157,11 +158,13 @@ impl<D: AnySnapshot> Network<D> {
     /// dialer. If the addresses in the membership belong to a server that cannot share its port, such as one for
     /// gRPC, open a second listener, and let the dialer add a fixed number to the port.
     pub fn new(options: Options) -> Result<Self, Error> {
-        Self::with_handler(options.set("endpoints", ""), DefaultHandler)
+        Self::with_handler(options.set("endpoints", "").set("joining_endpoints", ""), DefaultHandler)
     }
 
     /// Like [`Network::new`], but passes the calls to the `endpoints` and `content_endpoints` in `options`,
-    /// the events and the log of the node to `handler`. Make calls with [`Network::node`].
+    /// the events and the log of the node to `handler`. Make calls with [`Network::node`]. Only peers may call
+    /// these endpoints, unless you list them in `joining_endpoints`. The members of a voter's groups are its peers,
+    /// and the voters are the peers of a learner.
     ///
     /// The names `append`, `heartbeat`, `vote`, `prevote`, `transfer` and `install`, names that begin with
     /// `openraft.` or `hawser.`, and messages of the kinds MsgApp and MsgAppResp belong to the network.
@@ -173,9 +176,12 @@ impl<D: AnySnapshot> Network<D> {
         }
         options = add_names(options, "endpoints", Endpoint::names_without_content());
         if options.has_dialer() {
-            options = add_names(options, "endpoints", [Sender::__ADMISSION_ENDPOINT]);
+            for option in ["endpoints", "joining_endpoints"] {
+                options = add_names(options, option, [Sender::__ADMISSION_ENDPOINT]);
+            }
         }
         options = add_names(options, "content_endpoints", Endpoint::names_with_content());
+        options = add_names(options, "joining_endpoints", Endpoint::names_for_joining());
         let shared = Arc::new(Shared {
             servers: Default::default(),
             inboxes: Inboxes::new(),

@@ -20,6 +20,11 @@ pub struct HawserNode {
     _private: [u8; 0],
 }
 
+#[repr(C)]
+pub struct Layer {
+    _private: [u8; 0],
+}
+
 pub const MESSAGE: u16 = 1;
 pub const CONNECTED: u16 = 2;
 pub const DISCONNECTED: u16 = 3;
@@ -206,6 +211,16 @@ extern "C" {
         fd: c_int,
         network_fd: c_int,
         remote_address: *const c_char,
+        error: *mut c_char,
+        bytes: usize,
+    ) -> c_int;
+    pub fn hawser_add_proven_connection(
+        node: *mut HawserNode,
+        peer: u64,
+        fd: c_int,
+        network_fd: c_int,
+        remote_address: *const c_char,
+        layer: *const Layer,
         error: *mut c_char,
         bytes: usize,
     ) -> c_int;

@@ -81,10 +81,11 @@ impl Admission {
         !self.peers().challenges.is_empty()
     }
 
-    /// Admits the peer that has got `token`. Returns false if there is none.
-    pub(crate) fn redeem(&self, token: Token) -> bool {
+    /// Admits the peer that has got `token`. Returns false if there is none, or if another id was `proven`.
+    pub(crate) fn redeem(&self, token: Token, proven: Option<u64>) -> bool {
         let Peers { challenges, standings, .. } = &mut *self.peers();
         let found = challenges.iter().find(|(_, challenge)| challenge.token == token);
+        let found = found.filter(|(peer, _)| proven.is_none_or(|proven| proven == **peer));
         found.map(|(peer, _)| standings.insert(*peer, Standing::Accepted)).is_some()
     }
 

@@ -61,6 +61,9 @@ impl Node {
     /// more, such as [`Duration::MAX`], means that the call has no deadline. Others are rounded up to
     /// milliseconds. A request above `message_bytes_max` fails with [`Status::NotSent`].
     ///
+    /// Unless this node is a peer of the other one, the endpoint must be among that node's `joining_endpoints`.
+    /// Otherwise, the call fails with [`Status::PermissionDenied`].
+    ///
     /// ```no_run
     /// # async fn example(node: hawser::Node) {
     /// use hawser::{Lane, Status};

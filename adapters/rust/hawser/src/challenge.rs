@@ -41,16 +41,8 @@ impl WaitingCalls {
 }
 
 impl Peers {
-    /// Like `admits`, but also finds out who has dialed the link.
-    fn admits_now(&mut self, core: &Core, peer: u64) -> bool {
-        if !self.admits(peer) && has_accepted_link(&core.describe(), peer) {
-            self.standings.insert(peer, Standing::Accepted);
-        }
-        self.admits(peer)
-    }
-
     fn challenge_unless_admitted(&mut self, core: &Core, peer: u64) {
-        if !self.challenges.contains_key(&peer) && !self.admits_now(core, peer) {
+        if !self.challenges.contains_key(&peer) && !self.admits(peer) {
             self.challenges.extend(send_challenge(core, peer).map(|challenge| (peer, challenge)));
         }
     }
@@ -69,8 +61,12 @@ impl Admission {
     }
 
     /// Checks a peer before its first request, so that no election waits for that.
-    pub(crate) fn on_connected(&self, core: &Core, peer: u64) {
+    pub(crate) fn on_connected(&self, core: &Core, peer: u64, has_peer_dialed: bool) {
         let mut peers = self.peers();
+        // A link that the library has dialed itself has passed the checks of the node's options.
+        if has_peer_dialed || !self.dialed.may_be_dialed(peer) {
+            peers.standings.insert(peer, Standing::Accepted);
+        }
         peers.challenge_unless_admitted(core, peer);
         if peers.admits(peer) {
             self.dialed.resume(peer);
@@ -102,7 +98,6 @@ impl Admission {
     /// Ends the challenge with this tag, if there is one. Returns the calls that the handler may have now.
     pub(crate) fn on_response(
         &self,
-        core: &Core,
         waiting: &mut WaitingCalls,
         tag: u64,
         response: &Response,
@@ -121,7 +116,7 @@ impl Admission {
         if is_unable {
             peers.standings.entry(peer).or_insert(Standing::Unable);
         }
-        if peers.admits_now(core, peer) {
+        if peers.admits(peer) {
             return requests;
         }
         requests.into_iter().for_each(refuse);
@@ -164,17 +159,4 @@ fn send_challenge(core: &Core, node: u64) -> Option<Challenge> {
     };
     core.send_call(header, ENDPOINT, &token).ok()?;
     Some(Challenge { token, tag, has_request: false })
-}
-
-/// Returns true if `status` has a gRPC link to `peer` that the program has not dialed.
-///
-/// The JSON has no spaces, and its fields are in the order of admin/stream.proto. No text of a peer can imitate a
-/// field, because its quotes are escaped.
-fn has_accepted_link(status: &str, peer: u64) -> bool {
-    let id = format!("{peer}\"");
-    let streams = status.split(r#"{"node":""#).filter(|stream| stream.starts_with(&id));
-    streams
-        .flat_map(|stream| stream.split(r#"{"kind":"LINK_GRPC""#).skip(1))
-        .filter_map(|link| link.split(['{', '}']).next()?.split_once(r#""remote_address":""#))
-        .any(|(_, address)| !address.starts_with("app://"))
 }

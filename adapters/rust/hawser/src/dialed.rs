@@ -15,12 +15,23 @@ struct Peer {
     /// Duplicates of the sockets that the library has.
     sockets: Vec<OwnedFd>,
     paused_at: Option<Instant>,
+    /// True if the peer has ever had an address for the program, whose dial can still be open.
+    may_be_dialed: bool,
 }
 
 #[derive(Default)]
 pub(crate) struct Dialed(Mutex<HashMap<u64, Peer>>);
 
 impl Dialed {
+    /// Records that the program may dial a peer. Call it before the library gets these addresses.
+    pub(crate) fn announce(&self, peer: u64, list: &str) {
+        self.0.lock().unwrap().entry(peer).or_default().may_be_dialed |= list.contains("app://");
+    }
+
+    pub(crate) fn may_be_dialed(&self, peer: u64) -> bool {
+        self.0.lock().unwrap().get(&peer).is_some_and(|peer| peer.may_be_dialed)
+    }
+
     /// Sets the addresses of a peer, with commas between them.
     pub(crate) fn set_addresses(&self, peer: u64, list: &str) {
         let addresses = list.split(',').filter_map(|address| address.trim().strip_prefix("app://"));
@@ -28,7 +39,9 @@ impl Dialed {
     }
 
     pub(crate) fn remove(&self, peer: u64) {
-        self.0.lock().unwrap().remove(&peer);
+        if let Some(peer) = self.0.lock().unwrap().get_mut(&peer) {
+            *peer = Peer { may_be_dialed: peer.may_be_dialed, ..Peer::default() };
+        }
     }
 
     pub(crate) fn addresses_of(&self, peer: u64) -> Vec<String> {

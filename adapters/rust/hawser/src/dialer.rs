@@ -41,20 +41,30 @@ impl Options {
     }
 }
 
+/// How the program has got a connection.
+#[derive(Clone, Copy)]
+enum Origin {
+    /// Has the id of the dial.
+    Dialed(u64),
+    /// Has the id that the peer has proven to the program, if any.
+    Accepted(Option<u64>),
+}
+
 impl Core {
-    /// Hands over an accepted connection, unless it has a token.
-    pub(crate) fn accept(self: &Arc<Self>, connection: Connection) -> Result<(), Error> {
+    /// Hands over an accepted connection, unless it has a token. `proven` is the only id that the peer may have.
+    pub(crate) fn accept(self: &Arc<Self>, connection: Connection, proven: Option<u64>) -> Result<(), Error> {
         let (socket, network) = self.descriptors_of(connection)?;
         if !self.admission.as_ref().is_some_and(Admission::expects_token) {
-            return self.add_connection(0, socket, network);
+            return self.add_connection(Origin::Accepted(proven), socket, network);
         }
         let core = self.clone();
         self.runtime.spawn(async move {
-            let redeem = |token| core.admission.as_ref().is_some_and(|admission| admission.redeem(token));
+            let redeem =
+                |token| core.admission.as_ref().is_some_and(|admission| admission.redeem(token, proven));
             let received = tokio::time::timeout(token::TIME_LIMIT, token::receive(socket, redeem)).await;
             if let Ok(Ok(Some(link))) = received {
                 // An error closes the connection, and the peer dials again.
-                let _ = core.add_connection(0, link, network);
+                let _ = core.add_connection(Origin::Accepted(proven), link, network);
             }
         });
         Ok(())
@@ -65,22 +75,39 @@ impl Core {
         if let Some(admission) = &self.admission {
             admission.dialed.add_socket(address, &socket);
         }
-        self.add_connection(dial, socket, network)
+        self.add_connection(Origin::Dialed(dial), socket, network)
     }
 
     fn descriptors_of(&self, connection: Connection) -> Result<(OwnedFd, Option<OwnedFd>), Error> {
         connection.into_descriptors(&self.runtime).map_err(|error| Error::new(ErrorKind::System, error))
     }
 
-    /// Hands over the result of a dial, or with `dial` 0 an accepted connection.
-    fn add_connection(&self, dial: u64, socket: OwnedFd, network: Option<OwnedFd>) -> Result<(), Error> {
+    fn add_connection(&self, origin: Origin, socket: OwnedFd, network: Option<OwnedFd>) -> Result<(), Error> {
         let (fd, network_fd) = (socket.into_raw_fd(), network.map_or(-1, IntoRawFd::into_raw_fd));
         let mut reason = [0; 512];
-        let (error, bytes) = (reason.as_mut_ptr(), reason.len());
+        let (node, address, error, bytes) = (self.pointer(), ptr::null(), reason.as_mut_ptr(), reason.len());
         // SAFETY: the library takes both descriptors, and the buffer has this size.
-        match unsafe {
-            ffi::hawser_add_connection(self.pointer(), dial, fd, network_fd, ptr::null(), error, bytes)
-        } {
+        let result = unsafe {
+            match origin {
+                Origin::Dialed(dial) => {
+                    ffi::hawser_add_connection(node, dial, fd, network_fd, address, error, bytes)
+                }
+                Origin::Accepted(None) => {
+                    ffi::hawser_add_connection(node, 0, fd, network_fd, address, error, bytes)
+                }
+                Origin::Accepted(Some(peer)) => ffi::hawser_add_proven_connection(
+                    node,
+                    peer,
+                    fd,
+                    network_fd,
+                    address,
+                    ptr::null(),
+                    error,
+                    bytes,
+                ),
+            }
+        };
+        match result {
             0 => Ok(()),
             _ => Err(Error::from_c(ErrorKind::Connection, &reason)),
         }

@@ -192,7 +192,7 @@ fn handle_call(core: &Arc<Core>, waiting: &mut WaitingCalls, handler: &impl Hand
     };
     if let Some(admission) = &core.admission {
         admission
-            .on_response(core, waiting, header.tag, &response)
+            .on_response(waiting, header.tag, &response)
             .into_iter()
             .for_each(|request| handler.call(request));
     }
@@ -212,7 +212,7 @@ fn handle_event(core: &Arc<Core>, handler: &impl Handler, header: &ffi::Record, 
         ffi::CONNECTED => {
             core.state.lock().unwrap().connected.insert(header.node);
             if let Some(admission) = &core.admission {
-                admission.on_connected(core, header.node);
+                admission.on_connected(core, header.node, event.messages == 1);
             }
             handler.connected(header.node, true, &text);
         }

@@ -58,6 +58,9 @@ impl Node {
     pub(crate) fn set_peer_with(&self, set: ffi::SetPeer, peer: u64, addresses: &str) -> Result<(), Error> {
         let text =
             CString::new(addresses).map_err(|_| Error::new(ErrorKind::Peer, "an address contains a 0"))?;
+        if let Some(admission) = &self.core.admission {
+            admission.dialed.announce(peer, addresses);
+        }
         let mut reason = [0; 512];
         // SAFETY: the buffer has this size.
         match unsafe { set(self.core.pointer(), peer, text.as_ptr(), reason.as_mut_ptr(), reason.len()) } {
@@ -126,15 +129,28 @@ impl Node {
     /// begins with `PRI`, so [`tokio::net::TcpStream::peek`] tells it from HTTP/1 and most other protocols. Every
     /// client of HTTP/2 begins like that, so gRPC needs another port.
     ///
-    /// The node adds no TLS, and **believes the node id that the other side states**. Pass only connections of
-    /// peers that you trust. A connection that this node has dialed carries the requests of the other side too.
+    /// The node adds no TLS, and believes the node id that the other side states. If you know who has connected,
+    /// call [`Node::accept_from`] instead. A connection that this node has dialed carries the requests of the other side too.
     ///
     /// # Errors
     ///
     /// Closes the connection, and fails, if the node has stopped, if the connection has ended, or if 1024
     /// connections wait for the event loop.
     pub fn accept(&self, connection: impl Into<Connection>) -> Result<(), Error> {
-        self.core.accept(connection.into())
+        self.core.accept(connection.into(), None)
+    }
+
+    /// Like [`Node::accept`], for a connection whose other side has proven that it is the node `peer`, for example
+    /// with its certificate. The node closes the connection if that side states another id.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`Node::accept`], and if `peer` is 0.
+    pub fn accept_from(&self, peer: u64, connection: impl Into<Connection>) -> Result<(), Error> {
+        if peer == 0 {
+            return Err(Error::new(ErrorKind::Connection, "the proven id is 0"));
+        }
+        self.core.accept(connection.into(), Some(peer))
     }
 
     /// Replaces the certificates of a node that was created with [`Options::certificates`]. The node treats

@@ -144,3 +144,23 @@ async fn refused_dial_is_evidence() {
     accepted.shutdown(std::net::Shutdown::Both).unwrap();
     until(|| witness.0.lock().unwrap().contains(&Evidence::Refused)).await;
 }
+
+#[tokio::test]
+async fn proven_connection_serves_only_its_id() {
+    let two = Node::new(&options(2), Echo::default()).unwrap();
+    let accepting = two.clone();
+    let dial = move |_| {
+        let (dialed, accepted) = UnixStream::pair().unwrap();
+        std::future::ready(accepting.accept_from(1, accepted).map(|()| dialed).map_err(io::Error::other))
+    };
+    let [one, three] = [1, 3].map(|id| {
+        two.set_peer(id, "").unwrap();
+        let node = Node::new(&options(id).dialer(dial.clone()), Echo::default()).unwrap();
+        node.set_peer(2, "app://two").unwrap();
+        node
+    });
+    assert_eq!(one.call(2, "echo", b"hello", Lane::Normal, PATIENCE).await.unwrap(), b"hello");
+    until(|| three.describe().contains("unauthenticated")).await;
+    assert!(!two.is_connected(3));
+    assert_eq!(two.accept_from(0, tcp_pair().await.0).unwrap_err().kind(), ErrorKind::Connection);
+}

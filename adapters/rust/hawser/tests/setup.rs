@@ -89,6 +89,28 @@ async fn drained_peer_has_refusal_of_its_own() {
 }
 
 #[tokio::test]
+async fn node_that_is_no_peer_may_call_only_joining_endpoints() {
+    struct Responds;
+    impl Handler for Responds {
+        fn call(&self, request: hawser::Request) {
+            request.respond(&[]);
+        }
+    }
+    let served = options(2).endpoints(["join", "write"]).content_endpoints(["install", "upload"]);
+    let to = Node::new(&served.joining_endpoints(["join", "install"]), Responds).unwrap();
+    let from = Node::new(&options(1), Quiet).unwrap();
+    from.set_peer(2, &to.address()).unwrap();
+    let call = async |name| from.call(2, name, b"", Lane::Normal, PATIENCE).await;
+    let upload = async |name| from.call_with_content(2, name, b"", &mut &b""[..], PATIENCE, PATIENCE).await;
+    assert_eq!([call("join").await, upload("install").await], [Ok(vec![]), Ok(vec![])]);
+    for refused in [call("write").await, upload("upload").await] {
+        assert_eq!(refused.unwrap_err().status, Status::PermissionDenied);
+    }
+    to.set_peer(1, "").unwrap();
+    assert_eq!([call("write").await, upload("upload").await], [Ok(vec![]), Ok(vec![])]);
+}
+
+#[tokio::test]
 async fn line_break_sets_no_other_option() {
     for hostile in [
         options(1).set("endpoints", "echo\nallow_insecure_network=true"),

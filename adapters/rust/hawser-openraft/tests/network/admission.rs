@@ -10,7 +10,7 @@ use openraft::raft::VoteRequest;
 use openraft::{Snapshot, Vote};
 use std::net::Shutdown;
 use std::os::fd::AsFd;
-use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::io::BufStream;
@@ -23,6 +23,8 @@ struct Port {
     refuses: AtomicBool,
     /// True if the node must copy the streams, as with TLS.
     is_layered: bool,
+    /// The id that each accepted connection has proven, or 0.
+    proven: AtomicU64,
     sockets: Mutex<Vec<std::net::TcpStream>>,
 }
 
@@ -60,7 +62,10 @@ async fn listen(node: Node, port: Arc<Port>) -> String {
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
             if !port.refuses.load(SeqCst) {
-                let _ = node.accept(port.keep(stream));
+                let _ = match port.proven.load(SeqCst) {
+                    0 => node.accept(port.keep(stream)),
+                    peer => node.accept_from(peer, port.keep(stream)),
+                };
             }
         }
     });
@@ -147,6 +152,25 @@ async fn server_whose_connections_are_closed_must_be_accepted_again() {
     .await;
     until("a connection", || one.node().is_connected(2)).await;
     assert!(!can_append(&one).await);
+}
+
+#[tokio::test]
+async fn token_counts_only_for_id_that_its_connection_has_proven() {
+    let port = Arc::new(Port { proven: 3.into(), ..Port::default() });
+    let (one, _two) = pair(&port, true).await;
+    assert!(vote(&one).await.unwrap_err().contains("accepted no connection"));
+    port.proven.store(1, SeqCst);
+    ended(async { while vote(&one).await.is_err() {} }).await;
+}
+
+#[tokio::test]
+async fn peer_that_library_has_dialed_needs_no_token() {
+    let one = Network::new(Options::new(1, "test")).unwrap();
+    let two = Network::new(options(2, &Arc::default())).unwrap();
+    two.node().sender().__set_can_dial(1, true);
+    two.node().set_peer(1, &one.node().address()).unwrap();
+    until("a connection", || one.node().is_connected(2)).await;
+    assert!(is_served(one.node()).await);
 }
 
 #[tokio::test]

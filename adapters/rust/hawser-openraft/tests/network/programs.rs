@@ -87,6 +87,32 @@ async fn follower_forwards_write_to_leader() -> Outcome<()> {
     Ok(())
 }
 
+#[tokio::test]
+async fn unknown_node_reaches_raft_but_not_program() -> Outcome<()> {
+    let options = Options::new(2, "test").endpoints(["write", "join"]).joining_endpoints(["join"]);
+    let joining = start(2, Network::with_handler(options, Writes::default())?, config()).await;
+    let leader = server(1).await;
+    let node = leader.network.node();
+    node.set_peer(2, &joining.network.node().address())?;
+    let is_denied = async |name| {
+        let response = node.call(2, name, b"", Lane::Normal, TIMEOUT).await;
+        response.is_err_and(|error| error.status == Status::PermissionDenied)
+    };
+    for name in ["write", "transfer", "openraft.transfer"] {
+        assert!(is_denied(name).await, "{name}");
+    }
+    for name in ["join", "vote", "prevote", "heartbeat", "append", "openraft.vote", "openraft.large.ask"] {
+        assert!(!is_denied(name).await, "{name}");
+    }
+    lead(&leader).await;
+    let last = write(&leader, 3).await;
+    purge_log(&leader, last).await;
+    leader.raft.add_learner(2, (), false).await?;
+    expect_applied(&joining, last + 1).await;
+    tokio::time::timeout(TIMEOUT, async { while is_denied("write").await {} }).await?;
+    Ok(())
+}
+
 /// Passes on the unknown fields of each message.
 struct Fields(UnboundedSender<Vec<u8>>);
 

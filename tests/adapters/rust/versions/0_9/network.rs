@@ -179,6 +179,7 @@ impl Played {
         let ((to_messages, messages), (to_calls, heartbeats)) = (unbounded_channel(), unbounded_channel());
         let options = Options::new(2, "test").endpoints(["openraft.hello", "heartbeat"]);
         let follower = Node::new(&options, Forward(to_messages, to_calls)).unwrap();
+        follower.set_peer(1, "").unwrap();
         network.node().set_peer(2, &follower.address()).unwrap();
         let client = RaftNetworkFactory::<TypeConfig>::new_client(&mut network, 2, &()).await;
         Played { client, follower, messages, heartbeats }
