@@ -12,9 +12,7 @@ struct Appends(mpsc::UnboundedSender<Message>);
 
 impl Handler for Appends {
     fn message(&self, _from: u64, _group: u64, message: Message) {
-        self.0
-            .send(message)
-            .expect("the task that responds has ended");
+        self.0.send(message).expect("the task that responds has ended");
     }
 }
 
@@ -22,9 +20,7 @@ impl Handler for Appends {
 async fn main() -> Result<(), Box<dyn Error>> {
     let mut options = Options::new(2, "card");
     for argument in env::args().skip(1) {
-        let (name, value) = argument
-            .split_once('=')
-            .ok_or("an argument is not name=value")?;
+        let (name, value) = argument.split_once('=').ok_or("an argument is not name=value")?;
         options = options.set(name, value);
     }
     let (sender, mut appends) = mpsc::unbounded_channel();
@@ -37,17 +33,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     });
     while let Some(append) = appends.recv().await {
         let index = append.index + 1;
-        node.try_send(
-            1,
-            0,
-            &Message {
-                kind: MSG_APP_RESP,
-                to: 1,
-                from: 2,
-                index,
-                ..Default::default()
-            },
-        )?;
+        node.try_send(1, 0, &Message { kind: MSG_APP_RESP, to: 1, from: 2, index, ..Default::default() })?;
     }
     Ok(())
 }

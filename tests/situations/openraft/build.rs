@@ -1,5 +1,3 @@
 fn main() -> std::io::Result<()> {
-    tonic_prost_build::configure()
-        .bytes(".")
-        .compile_protos(&["raft.proto"], &["."])
+    tonic_prost_build::configure().bytes(".").compile_protos(&["raft.proto"], &["."])
 }

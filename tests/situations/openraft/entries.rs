@@ -11,10 +11,7 @@ const FILLER_STARTS: usize = 2097143;
 /// Returns random bytes, of which every second 256 KiB compress well. A member that is measured gets bytes
 /// that repeat.
 fn make_pattern() -> Vec<u8> {
-    let is_measured = matches!(
-        std::env::var("MEMBER_LOG").as_deref(),
-        Ok("memory" | "disk")
-    );
+    let is_measured = matches!(std::env::var("MEMBER_LOG").as_deref(), Ok("memory" | "disk"));
     let mut state = 1u64;
     let byte_at = |position: usize| {
         state = state.wrapping_mul(6364136223846793005).wrapping_add(1);
@@ -46,15 +43,12 @@ pub fn entry_of(number: u64, bytes: usize) -> Vec<u8> {
 pub fn number_of(entry: &[u8]) -> u64 {
     let size = entry.len() as u64;
     let Some((number, filler)) = entry.split_first_chunk() else {
-        let start = entry
-            .iter()
-            .rfold(0, |start, &byte| (start << 8) | u64::from(byte));
+        let start = entry.iter().rfold(0, |start, &byte| (start << 8) | u64::from(byte));
         return ((0x80 + size) << 56) | start;
     };
     let number = u64::from_le_bytes(*number);
     let mut parts = (NUMBER_BYTES..).step_by(MIB).zip(filler.chunks(MIB));
-    if [0, size].contains(&(number >> 32))
-        && parts.all(|(at, part)| filler_of(number, at).starts_with(part))
+    if [0, size].contains(&(number >> 32)) && parts.all(|(at, part)| filler_of(number, at).starts_with(part))
     {
         number
     } else {
@@ -62,11 +56,7 @@ pub fn number_of(entry: &[u8]) -> u64 {
     }
 }
 
-pub fn write_snapshot(
-    mut snapshot: impl Write,
-    history: &[u64],
-    ballast_mib: u64,
-) -> io::Result<()> {
+pub fn write_snapshot(mut snapshot: impl Write, history: &[u64], ballast_mib: u64) -> io::Result<()> {
     snapshot.write_all(&rmp_serde::to_vec(&(history, ballast_mib)).map_err(io::Error::other)?)?;
     (1..=ballast_mib).try_for_each(|number| snapshot.write_all(&entry_of(number, MIB)))
 }
@@ -83,9 +73,7 @@ pub fn read_snapshot(snapshot: impl Read, checks_ballast: bool) -> io::Result<Ve
     for number in 1..=ballast_mib {
         snapshot.read_exact(&mut ballast)?;
         if number_of(&ballast) != number {
-            return Err(io::Error::other(format!(
-                "MiB {number} of a snapshot is damaged"
-            )));
+            return Err(io::Error::other(format!("MiB {number} of a snapshot is damaged")));
         }
     }
     if snapshot.read(&mut ballast)? != 0 {

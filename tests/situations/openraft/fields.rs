@@ -9,20 +9,12 @@ use std::sync::LazyLock;
 
 static FILE: LazyLock<Option<File>> = LazyLock::new(|| {
     let path = std::env::var_os("MEMBER_FIELDS")?;
-    Some(
-        File::options()
-            .create(true)
-            .append(true)
-            .open(path)
-            .expect("MEMBER_FIELDS can be opened"),
-    )
+    Some(File::options().create(true).append(true).open(path).expect("MEMBER_FIELDS can be opened"))
 });
 
 /// Appends a line that is the same with each version of openraft.
 pub fn record(entry: &Entry) {
-    let Some(mut file) = FILE.as_ref() else {
-        return;
-    };
+    let Some(mut file) = FILE.as_ref() else { return };
     let payload = match &entry.payload {
         EntryPayload::Blank => "blank".into(),
         EntryPayload::Normal(command) => number_of(&command.0).to_string(),
@@ -32,10 +24,6 @@ pub fn record(entry: &Entry) {
         }
     };
     let leader = &entry.log_id.leader_id;
-    let line = format!(
-        "{} {} {} {payload}\n",
-        entry.log_id.index, leader.term, leader.node_id
-    );
-    file.write_all(line.as_bytes())
-        .expect("MEMBER_FIELDS can be written");
+    let line = format!("{} {} {} {payload}\n", entry.log_id.index, leader.term, leader.node_id);
+    file.write_all(line.as_bytes()).expect("MEMBER_FIELDS can be written");
 }

@@ -20,11 +20,7 @@ mod proto {
 pub type Rpc<R> = Result<R, RPCError<Types>>;
 
 fn encode(value: &impl Serialize) -> Data {
-    Data {
-        data: rmp_serde::to_vec_named(value)
-            .expect("the value can be encoded")
-            .into(),
-    }
+    Data { data: rmp_serde::to_vec_named(value).expect("the value can be encoded").into() }
 }
 
 fn decode<T: DeserializeOwned>(message: Data) -> T {
@@ -46,8 +42,7 @@ impl RaftNetworkFactory<Types> for Network {
     type Network = Client;
 
     async fn new_client(&mut self, _target: u64, node: &BasicNode) -> Client {
-        let endpoint =
-            Endpoint::from_shared(format!("http://{}", node.addr)).expect("the address is valid");
+        let endpoint = Endpoint::from_shared(format!("http://{}", node.addr)).expect("the address is valid");
         Client(RaftClient::new(endpoint.connect_lazy()))
     }
 }
@@ -60,9 +55,7 @@ impl RaftNetworkV2<Types> for Client {
         _: AppendEntriesRequest<Types>,
         _: RPCOption,
     ) -> Rpc<AppendResult<Types>> {
-        Err(unreachable(Status::unimplemented(
-            "openraft only calls stream_append",
-        )))
+        Err(unreachable(Status::unimplemented("openraft only calls stream_append")))
     }
 
     fn stream_append<'s, S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static>(
@@ -71,44 +64,18 @@ impl RaftNetworkV2<Types> for Client {
         _option: RPCOption,
     ) -> BoxFuture<'s, Rpc<BoxStream<'s, Rpc<AppendResult<Types>>>>> {
         Box::pin(async {
-            let results = self
-                .0
-                .append(input.map(|append| encode(&append)))
-                .await
-                .map_err(unreachable)?;
+            let results = self.0.append(input.map(|append| encode(&append))).await.map_err(unreachable)?;
             let results = results.into_inner().map_err(unreachable);
-            Ok(results
-                .map_ok(|result| Ok(decode::<StreamAppendResult<Types>>(result)?))
-                .boxed())
+            Ok(results.map_ok(|result| Ok(decode::<StreamAppendResult<Types>>(result)?)).boxed())
         })
     }
 
-    async fn vote(
-        &mut self,
-        vote: VoteRequest<Types>,
-        _option: RPCOption,
-    ) -> Rpc<VoteResponse<Types>> {
-        Ok(decode(
-            self.0
-                .vote(encode(&vote))
-                .await
-                .map_err(unreachable)?
-                .into_inner(),
-        ))
+    async fn vote(&mut self, vote: VoteRequest<Types>, _option: RPCOption) -> Rpc<VoteResponse<Types>> {
+        Ok(decode(self.0.vote(encode(&vote)).await.map_err(unreachable)?.into_inner()))
     }
 
-    async fn pre_vote(
-        &mut self,
-        vote: VoteRequest<Types>,
-        _option: RPCOption,
-    ) -> Rpc<VoteResponse<Types>> {
-        Ok(decode(
-            self.0
-                .pre_vote(encode(&vote))
-                .await
-                .map_err(unreachable)?
-                .into_inner(),
-        ))
+    async fn pre_vote(&mut self, vote: VoteRequest<Types>, _option: RPCOption) -> Rpc<VoteResponse<Types>> {
+        Ok(decode(self.0.pre_vote(encode(&vote)).await.map_err(unreachable)?.into_inner()))
     }
 
     async fn transfer_leader(
@@ -116,13 +83,7 @@ impl RaftNetworkV2<Types> for Client {
         request: TransferLeaderRequest<Types>,
         _option: RPCOption,
     ) -> Rpc<TransferLeaderResponse<Types>> {
-        Ok(decode(
-            self.0
-                .transfer(encode(&request))
-                .await
-                .map_err(unreachable)?
-                .into_inner(),
-        ))
+        Ok(decode(self.0.transfer(encode(&request)).await.map_err(unreachable)?.into_inner()))
     }
 
     async fn full_snapshot(
@@ -134,16 +95,10 @@ impl RaftNetworkV2<Types> for Client {
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
         let parts = unfold(snapshot.snapshot, |mut file| async {
             let mut part = Vec::with_capacity(1 << 20);
-            let bytes = file
-                .read_buf(&mut part)
-                .await
-                .expect("the snapshot can be read");
+            let bytes = file.read_buf(&mut part).await.expect("the snapshot can be read");
             (bytes > 0).then(|| (Data { data: part.into() }, file))
         });
-        let response = self
-            .0
-            .install(once(ready(encode(&(vote, &snapshot.meta)))).chain(parts))
-            .await;
+        let response = self.0.install(once(ready(encode(&(vote, &snapshot.meta)))).chain(parts)).await;
         Ok(decode(response.map_err(unreachable)?.into_inner()))
     }
 }
@@ -158,27 +113,14 @@ impl raft_server::Raft for Server {
         &self,
         request: Request<Streaming<Data>>,
     ) -> Result<Response<Self::AppendStream>, Status> {
-        let appends = request
-            .into_inner()
-            .flat_map(|append| iter(append.map(decode)));
+        let appends = request.into_inner().flat_map(|append| iter(append.map(decode)));
         let results = self.0.stream_append(appends).map_err(stopped);
-        let serializable =
-            |result: AppendResult<Types>| -> StreamAppendResult<Types> { Ok(result?) };
-        Ok(Response::new(
-            results
-                .map_ok(move |result| encode(&serializable(result)))
-                .boxed(),
-        ))
+        let serializable = |result: AppendResult<Types>| -> StreamAppendResult<Types> { Ok(result?) };
+        Ok(Response::new(results.map_ok(move |result| encode(&serializable(result))).boxed()))
     }
 
     async fn vote(&self, request: Request<Data>) -> Result<Response<Data>, Status> {
-        Ok(Response::new(encode(
-            &self
-                .0
-                .vote(decode(request.into_inner()))
-                .await
-                .map_err(stopped)?,
-        )))
+        Ok(Response::new(encode(&self.0.vote(decode(request.into_inner())).await.map_err(stopped)?)))
     }
 
     async fn pre_vote(&self, request: Request<Data>) -> Result<Response<Data>, Status> {
@@ -187,39 +129,28 @@ impl raft_server::Raft for Server {
     }
 
     async fn transfer(&self, request: Request<Data>) -> Result<Response<Data>, Status> {
-        let response = self
-            .0
-            .handle_transfer_leader(decode(request.into_inner()))
-            .await;
+        let response = self.0.handle_transfer_leader(decode(request.into_inner())).await;
         Ok(Response::new(encode(&response.map_err(stopped)?)))
     }
 
     async fn install(&self, request: Request<Streaming<Data>>) -> Result<Response<Data>, Status> {
         let mut parts = request.into_inner();
-        let (vote, meta) = decode(
-            parts
-                .message()
-                .await?
-                .ok_or_else(|| stopped("no metadata"))?,
-        );
+        let (vote, meta) = decode(parts.message().await?.ok_or_else(|| stopped("no metadata"))?);
         let mut snapshot = File::from(tempfile::tempfile()?);
         while let Some(part) = parts.message().await? {
             snapshot.write_all(&part.data).await?;
         }
         snapshot.flush().await?;
         snapshot.rewind().await?;
-        let response = self
-            .0
-            .install_full_snapshot(vote, Snapshot { meta, snapshot })
-            .await;
+        let response = self.0.install_full_snapshot(vote, Snapshot { meta, snapshot }).await;
         Ok(Response::new(encode(&response.map_err(stopped)?)))
     }
 }
 
 /// Starts the server for a Raft, and returns its address.
 pub fn serve(raft: Raft<Types, Store>, address: &str) -> std::io::Result<String> {
-    let incoming = TcpIncoming::bind(address.parse().map_err(std::io::Error::other)?)?
-        .with_nodelay(Some(true));
+    let incoming =
+        TcpIncoming::bind(address.parse().map_err(std::io::Error::other)?)?.with_nodelay(Some(true));
     let address = incoming.local_addr()?.to_string();
     let service = raft_server::RaftServer::new(Server(raft)).max_decoding_message_size(usize::MAX);
     tokio::spawn(tonic::transport::Server::builder().serve_with_incoming(service, incoming));

@@ -36,28 +36,14 @@ struct Member {
 
 #[cfg(not(feature = "hawser-only"))]
 async fn start_with_tonic(transport: &str, id: u64, address: &str, store: &Store) -> Result<Raft> {
-    let network = paced::Network {
-        is_paced: transport == "tuned",
-    };
-    let raft = Raft::new(
-        id,
-        config(store.log).into(),
-        network,
-        store.clone(),
-        store.clone(),
-    )
-    .await?;
+    let network = paced::Network { is_paced: transport == "tuned" };
+    let raft = Raft::new(id, config(store.log).into(), network, store.clone(), store.clone()).await?;
     grpc::serve(raft.clone(), &settings::listen_address(address))?;
     Ok(raft)
 }
 
 #[cfg(feature = "hawser-only")]
-async fn start_with_tonic(
-    _transport: &str,
-    _id: u64,
-    _address: &str,
-    _store: &Store,
-) -> Result<Raft> {
+async fn start_with_tonic(_transport: &str, _id: u64, _address: &str, _store: &Store) -> Result<Raft> {
     Err("this build of the member has only the transport hawser".into())
 }
 
@@ -98,21 +84,11 @@ impl Member {
         let log = Log::from_environment();
         let (id, store) = (id.parse()?, Store::open(directory.as_ref(), log)?);
         let member = if transport != "hawser" {
-            Member {
-                raft: start_with_tonic(transport, id, address, &store).await?,
-                store,
-                network: None,
-            }
+            Member { raft: start_with_tonic(transport, id, address, &store).await?, store, network: None }
         } else {
             let network = hawser_openraft::Network::new(options(id, address, log)?)?;
-            let raft = network
-                .start_raft(config(log), store.clone(), store.clone())
-                .await?;
-            Member {
-                raft,
-                store,
-                network: Some(network),
-            }
+            let raft = network.start_raft(config(log), store.clone(), store.clone()).await?;
+            Member { raft, store, network: Some(network) }
         };
         // One founder is enough, and the first one need not win against the others.
         if mode == "found" && members[0].starts_with(&format!("{id}=")) {
@@ -128,9 +104,7 @@ impl Member {
     async fn respond(self, line: String) {
         let words = Vec::from_iter(line.split(' '));
         let response = match self.execute(&words[1..]).await {
-            Ok(values) => values
-                .iter()
-                .fold("ok".to_string(), |text, value| text + &format!(" {value}")),
+            Ok(values) => values.iter().fold("ok".to_string(), |text, value| text + &format!(" {value}")),
             Err(error) => format!("error {:?}", error.to_string()),
         };
         println!("{} {response}", words[0]);
@@ -160,44 +134,29 @@ impl Member {
             ["write", first, count, bytes, clients] => {
                 let (first, bytes): (u64, _) = (first.parse()?, bytes.parse()?);
                 let entry = move |number| Command(entries::entry_of(first + number, bytes).into());
-                self.write(Duration::MAX, count.parse()?, clients.parse()?, entry)
-                    .await?;
+                self.write(Duration::MAX, count.parse()?, clients.parse()?, entry).await?;
             }
             ["load", ms, count, bytes, clients] => {
                 let entry = Command(entries::entry_of(1, bytes.parse()?).into());
                 let limit = Duration::from_millis(ms.parse()?);
-                return self
-                    .write(limit, count.parse()?, clients.parse()?, move |_| {
-                        entry.clone()
-                    })
-                    .await;
+                return self.write(limit, count.parse()?, clients.parse()?, move |_| entry.clone()).await;
             }
             ["verify", ms, count, clients] => {
                 return self
-                    .verify(
-                        Duration::from_millis(ms.parse()?),
-                        count.parse()?,
-                        clients.parse()?,
-                    )
+                    .verify(Duration::from_millis(ms.parse()?), count.parse()?, clients.parse()?)
                     .await
             }
             ["add", id, address] => {
                 // A measured member votes at once, so that `verify` waits for it.
                 let waits = !self.store.log.is_measured();
-                self.raft
-                    .add_learner(id.parse()?, BasicNode::new(address), waits)
-                    .await?;
-                self.change(ChangeMembers::AddVoterIds(BTreeSet::from([id.parse()?])))
-                    .await?
+                self.raft.add_learner(id.parse()?, BasicNode::new(address), waits).await?;
+                self.change(ChangeMembers::AddVoterIds(BTreeSet::from([id.parse()?]))).await?
             }
             ["move", id, address] => {
                 let nodes = BTreeMap::from([(id.parse()?, BasicNode::new(address))]);
                 self.change(ChangeMembers::SetNodes(nodes)).await?
             }
-            ["remove", id] => {
-                self.change(ChangeMembers::RemoveVoters(BTreeSet::from([id.parse()?])))
-                    .await?
-            }
+            ["remove", id] => self.change(ChangeMembers::RemoveVoters(BTreeSet::from([id.parse()?]))).await?,
             ["snapshot", ballast_mib] => self.snapshot(ballast_mib.parse()?).await?,
             ["disk", ms] => self.store.state().delay_per_entry = Duration::from_millis(ms.parse()?),
             _ => return Err("unknown request".into()),
@@ -219,11 +178,7 @@ impl Member {
         let metrics = self.metrics();
         metrics.running_state?;
         let applied = self.store.state().applied_and_stored();
-        Ok(vec![
-            metrics.state.is_leader().into(),
-            metrics.current_term,
-            applied,
-        ])
+        Ok(vec![metrics.state.is_leader().into(), metrics.current_term, applied])
     }
 
     async fn write(
@@ -265,10 +220,7 @@ impl Member {
         self.store.state().ballast_mib = ballast_mib;
         let applied = self.metrics().last_applied;
         self.raft.trigger().snapshot().await?;
-        self.raft
-            .wait(PATIENCE)
-            .metrics(|metrics| metrics.purged >= applied, "a shorter log")
-            .await?;
+        self.raft.wait(PATIENCE).metrics(|metrics| metrics.purged >= applied, "a shorter log").await?;
         Ok(())
     }
 
@@ -301,21 +253,12 @@ impl Member {
         let Some(stored) = &metrics.replication else {
             return Ok(());
         };
-        let others = metrics
-            .membership_config
-            .voter_ids()
-            .filter(|id| *id != metrics.id);
-        let successor = others
-            .max_by_key(|id| stored.get(id))
-            .ok_or("there is no other voter")?;
+        let others = metrics.membership_config.voter_ids().filter(|id| *id != metrics.id);
+        let successor = others.max_by_key(|id| stored.get(id)).ok_or("there is no other voter")?;
         self.raft.trigger().transfer_leader(successor).await?;
-        let is_replaced = |now: &openraft::RaftMetrics<store::Types>| {
-            now.current_leader.is_some_and(|id| id != now.id)
-        };
-        self.raft
-            .wait(Some(STOP_PATIENCE))
-            .metrics(is_replaced, "another leader")
-            .await?;
+        let is_replaced =
+            |now: &openraft::RaftMetrics<store::Types>| now.current_leader.is_some_and(|id| id != now.id);
+        self.raft.wait(Some(STOP_PATIENCE)).metrics(is_replaced, "another leader").await?;
         Ok(())
     }
 
@@ -326,11 +269,7 @@ impl Member {
         // With `spawn_blocking`, the end of the runtime would wait for stdin.
         std::thread::spawn(move || {
             let respond = |line| drop(runtime.spawn(self.clone().respond(line)));
-            ends.send(
-                std::io::stdin()
-                    .lines()
-                    .try_for_each(|line| line.map(respond)),
-            )
+            ends.send(std::io::stdin().lines().try_for_each(|line| line.map(respond)))
         });
         Ok(ended.await??)
     }

@@ -30,10 +30,7 @@ impl RaftNetworkFactory<Types> for Network {
     type Network = Client;
 
     async fn new_client(&mut self, target: u64, node: &BasicNode) -> Client {
-        Client {
-            grpc: grpc::Network.new_client(target, node).await,
-            is_paced: self.is_paced,
-        }
+        Client { grpc: grpc::Network.new_client(target, node).await, is_paced: self.is_paced }
     }
 }
 
@@ -84,11 +81,8 @@ impl RaftNetworkV2<Types> for Client {
             return RaftNetworkV2::stream_append(&mut self.grpc, input, option);
         }
         let open = Arc::new(Open::default());
-        let results = RaftNetworkV2::stream_append(
-            &mut self.grpc,
-            paced(input.boxed(), open.clone()),
-            option,
-        );
+        let results =
+            RaftNetworkV2::stream_append(&mut self.grpc, paced(input.boxed(), open.clone()), option);
         let count = move |_: &_| {
             open.count.fetch_sub(1, SeqCst);
             open.sender.wake();
@@ -96,19 +90,11 @@ impl RaftNetworkV2<Types> for Client {
         Box::pin(async { Ok(results.await?.inspect(count).boxed()) })
     }
 
-    async fn vote(
-        &mut self,
-        vote: VoteRequest<Types>,
-        option: RPCOption,
-    ) -> Rpc<VoteResponse<Types>> {
+    async fn vote(&mut self, vote: VoteRequest<Types>, option: RPCOption) -> Rpc<VoteResponse<Types>> {
         RaftNetworkV2::vote(&mut self.grpc, vote, option).await
     }
 
-    async fn pre_vote(
-        &mut self,
-        vote: VoteRequest<Types>,
-        option: RPCOption,
-    ) -> Rpc<VoteResponse<Types>> {
+    async fn pre_vote(&mut self, vote: VoteRequest<Types>, option: RPCOption) -> Rpc<VoteResponse<Types>> {
         RaftNetworkV2::pre_vote(&mut self.grpc, vote, option).await
     }
 

@@ -16,8 +16,7 @@ pub fn config(log: Log) -> Config {
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: 0,
         #[cfg(not(feature = "v0_9"))]
-        enable_pre_vote: (!log.is_measured() || env::var("MEMBER_FAST_ELECTION").is_ok())
-            .then_some(true),
+        enable_pre_vote: (!log.is_measured() || env::var("MEMBER_FAST_ELECTION").is_ok()).then_some(true),
         ..Default::default()
     };
     if let Some(ms) = number_in("MEMBER_ELECTION_MS").filter(|_| log != Log::Unsynced) {
@@ -59,13 +58,10 @@ pub fn listen_address(address: &str) -> String {
 }
 
 pub fn options(id: u64, address: &str, log: Log) -> Result<hawser::Options> {
-    let mut options =
-        hawser::Options::new(id, "situations").set("listen_address", &listen_address(address));
+    let mut options = hawser::Options::new(id, "situations").set("listen_address", &listen_address(address));
     if env::var("MEMBER_FAST_ELECTION").is_ok() && log == Log::Unsynced {
         let suspect_ms = config(log).election_timeout_max * 6 / 5;
         options = options.set("peer_suspect_ms", &suspect_ms.to_string());
     }
-    Ok(hawser_options(address)
-        .iter()
-        .fold(options, |options, (name, value)| options.set(name, value)))
+    Ok(hawser_options(address).iter().fold(options, |options, (name, value)| options.set(name, value)))
 }

@@ -94,19 +94,14 @@ impl State {
     /// Returns how many entries are applied and stored. openraft does not wait for its log to apply them.
     pub fn applied_and_stored(&self) -> u64 {
         let next = self.applied.last_log_id.map_or(0, |last| last.index + 1);
-        let unstored = self
-            .flushes
-            .front()
-            .map_or(0, |flush| next.saturating_sub(flush.first));
+        let unstored = self.flushes.front().map_or(0, |flush| next.saturating_sub(flush.first));
         (self.history.len() as u64).saturating_sub(unstored)
     }
 
     fn apply(&mut self, change: Change) {
         match change {
             Change::Vote(vote) => self.vote = Some(vote),
-            Change::Append(all) => self
-                .entries
-                .extend(all.into_iter().map(|one| (one.log_id.index, one))),
+            Change::Append(all) => self.entries.extend(all.into_iter().map(|one| (one.log_id.index, one))),
             Change::TruncateFrom(index) => drop(self.entries.split_off(&index)),
             Change::Purge(last) => {
                 self.entries = self.entries.split_off(&(last.index + 1));
@@ -128,16 +123,9 @@ pub struct Store {
 impl Store {
     pub fn open(directory: &Path, log: Log) -> Result<Self> {
         let path = directory.join("journal");
-        let journal = fs::OpenOptions::new()
-            .create(true)
-            .append(true)
-            .open(&path)?;
-        let store = Store {
-            log,
-            directory: directory.into(),
-            journal: journal.into(),
-            state: Arc::default(),
-        };
+        let journal = fs::OpenOptions::new().create(true).append(true).open(&path)?;
+        let store =
+            Store { log, directory: directory.into(), journal: journal.into(), state: Arc::default() };
         let records = fs::read(path)?;
         let (mut rest, mut whole_bytes) = (&records[..], 0);
         // The process can have been killed while it wrote the last record.
@@ -177,13 +165,7 @@ impl Store {
                 }
             }
             let mut state = self.state();
-            report_flush(
-                state
-                    .flushes
-                    .pop_front()
-                    .expect("only this task removes it")
-                    .flushed,
-            );
+            report_flush(state.flushes.pop_front().expect("only this task removes it").flushed);
             if state.flushes.is_empty() {
                 return;
             }
@@ -199,19 +181,13 @@ impl Store {
             std::thread::sleep(delay);
             let mut state = self.state();
             state.syncs += 1;
-            state
-                .flushes
-                .drain(..waiting)
-                .for_each(|flush| report_flush(flush.flushed));
+            state.flushes.drain(..waiting).for_each(|flush| report_flush(flush.flushed));
             waiting = state.flushes.len();
         }
     }
 
     fn path_of(&self, meta: &SnapshotMeta) -> PathBuf {
-        self.directory.join(format!(
-            "snapshot-{}",
-            meta.last_log_id.map_or(0, |last| last.index)
-        ))
+        self.directory.join(format!("snapshot-{}", meta.last_log_id.map_or(0, |last| last.index)))
     }
 
     fn save_snapshot(
@@ -250,23 +226,13 @@ impl Store {
 /// The functions of openraft's traits, as far as its versions have them in common.
 impl Store {
     fn entries(&self, range: impl RangeBounds<u64>) -> Vec<Entry> {
-        self.state()
-            .entries
-            .range(range)
-            .map(|(_, entry)| entry.clone())
-            .collect()
+        self.state().entries.range(range).map(|(_, entry)| entry.clone()).collect()
     }
 
     fn log_state(&self) -> LogState<Types> {
         let state = self.state();
-        let last = state
-            .entries
-            .last_key_value()
-            .map(|(_, entry)| entry.log_id);
-        LogState {
-            last_purged_log_id: state.purged,
-            last_log_id: last.or(state.purged),
-        }
+        let last = state.entries.last_key_value().map(|(_, entry)| entry.log_id);
+        LogState { last_purged_log_id: state.purged, last_log_id: last.or(state.purged) }
     }
 
     async fn store_vote(&self, vote: Vote) -> Result<()> {
@@ -284,11 +250,7 @@ impl Store {
 
     fn store_entries(&self, entries: Vec<Entry>, flushed: Flushed) -> Result<()> {
         let first = entries.first().map_or(u64::MAX, |entry| entry.log_id.index);
-        let flush = Flush {
-            first,
-            entries: entries.len(),
-            flushed,
-        };
+        let flush = Flush { first, entries: entries.len(), flushed };
         self.record(Change::Append(entries))?;
         if self.log == Log::Memory {
             report_flush(flush.flushed);
@@ -323,11 +285,7 @@ impl Store {
     async fn make_snapshot(&self) -> Result<(SnapshotMeta, File)> {
         let (meta, history, ballast_mib) = {
             let state = self.state();
-            (
-                state.applied.clone(),
-                state.history.clone(),
-                state.ballast_mib,
-            )
+            (state.applied.clone(), state.history.clone(), state.ballast_mib)
         };
         let (store, saved) = (self.clone(), meta.clone());
         spawn_blocking(move || {
@@ -344,9 +302,7 @@ impl Store {
     }
 
     async fn open_snapshot(&self) -> Result<Option<(SnapshotMeta, File)>> {
-        let Some(meta) = self.state().snapshot.clone() else {
-            return Ok(None);
-        };
+        let Some(meta) = self.state().snapshot.clone() else { return Ok(None) };
         let file = File::open(self.path_of(&meta)).await?;
         Ok(Some((meta, file)))
     }

@@ -70,9 +70,7 @@ impl RaftSnapshotBuilder<Types> for Store {
     type SnapshotData = File;
 
     async fn build_snapshot(&mut self) -> Result<SnapshotOf<Types, File>> {
-        self.make_snapshot()
-            .await
-            .map(|(meta, snapshot)| Snapshot { meta, snapshot })
+        self.make_snapshot().await.map(|(meta, snapshot)| Snapshot { meta, snapshot })
     }
 }
 
@@ -107,9 +105,6 @@ impl RaftStateMachine<Types> for Store {
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<SnapshotOf<Types, File>>> {
-        Ok(self
-            .open_snapshot()
-            .await?
-            .map(|(meta, snapshot)| Snapshot { meta, snapshot }))
+        Ok(self.open_snapshot().await?.map(|(meta, snapshot)| Snapshot { meta, snapshot }))
     }
 }

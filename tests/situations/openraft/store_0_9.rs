@@ -30,10 +30,7 @@ fn failure(error: io::Error) -> StorageError<u64> {
 }
 
 fn snapshot_of((meta, file): (SnapshotMeta, File)) -> Snapshot<Types> {
-    Snapshot {
-        meta,
-        snapshot: file.into(),
-    }
+    Snapshot { meta, snapshot: file.into() }
 }
 
 impl RaftLogReader<Types> for Store {
@@ -68,13 +65,11 @@ impl RaftLogStorage<Types> for Store {
     where
         I: IntoIterator<Item = Entry, IntoIter: Send> + Send,
     {
-        self.store_entries(Vec::from_iter(entries), flushed)
-            .map_err(failure)
+        self.store_entries(Vec::from_iter(entries), flushed).map_err(failure)
     }
 
     async fn truncate(&mut self, first: LogId) -> Result<()> {
-        self.record(Change::TruncateFrom(first.index))
-            .map_err(failure)
+        self.record(Change::TruncateFrom(first.index)).map_err(failure)
     }
 
     async fn purge(&mut self, last: LogId) -> Result<()> {
@@ -100,10 +95,7 @@ impl RaftStateMachine<Types> for Store {
     where
         I: IntoIterator<Item = Entry, IntoIter: Send> + Send,
     {
-        Ok(entries
-            .into_iter()
-            .map(|entry| self.apply_entry(entry))
-            .collect())
+        Ok(entries.into_iter().map(|entry| self.apply_entry(entry)).collect())
     }
 
     async fn get_snapshot_builder(&mut self) -> Self {
@@ -111,11 +103,7 @@ impl RaftStateMachine<Types> for Store {
     }
 
     async fn begin_receiving_snapshot(&mut self) -> Result<Box<File>> {
-        Ok(Box::new(
-            tempfile::tempfile_in(&self.directory)
-                .map_err(failure)?
-                .into(),
-        ))
+        Ok(Box::new(tempfile::tempfile_in(&self.directory).map_err(failure)?.into()))
     }
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, mut file: Box<File>) -> Result<()> {
@@ -124,10 +112,6 @@ impl RaftStateMachine<Types> for Store {
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot<Types>>> {
-        Ok(self
-            .open_snapshot()
-            .await
-            .map_err(failure)?
-            .map(snapshot_of))
+        Ok(self.open_snapshot().await.map_err(failure)?.map(snapshot_of))
     }
 }

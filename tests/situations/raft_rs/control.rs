@@ -21,9 +21,7 @@ pub fn serve_stdin(voters: u64) {
 fn respond(line: &str) {
     let words = Vec::from_iter(line.split(' '));
     let response = match execute(&words[1..]) {
-        Ok(Some(values)) => values
-            .iter()
-            .fold("ok".to_string(), |text, value| text + &format!(" {value}")),
+        Ok(Some(values)) => values.iter().fold("ok".to_string(), |text, value| text + &format!(" {value}")),
         Ok(None) => "unsupported".into(),
         Err(error) => format!("error {:?}", error.to_string()),
     };
@@ -42,18 +40,11 @@ fn execute(words: &[&str]) -> Result<Option<Vec<u64>>> {
         // The size of an entry follows from its number.
         ["write", first, count, _bytes, clients] => {
             let first: u64 = first.parse()?;
-            complete(
-                (first..first + count.parse::<u64>()?).map(Request::Write),
-                clients.parse()?,
-            )?
+            complete((first..first + count.parse::<u64>()?).map(Request::Write), clients.parse()?)?
         }
-        ["add", id, _address] => complete(
-            [
-                Request::AddLearner(id.parse()?),
-                Request::Promote(id.parse()?),
-            ],
-            1,
-        )?,
+        ["add", id, _address] => {
+            complete([Request::AddLearner(id.parse()?), Request::Promote(id.parse()?)], 1)?
+        }
         ["remove", id] => complete([Request::Remove(id.parse()?)], 1)?,
         // The example shortens its log all the time, and makes a snapshot when a follower needs one.
         ["snapshot", ballast_mib] => BALLAST_MIB.store(ballast_mib.parse()?, Relaxed),

@@ -35,12 +35,7 @@ fn main() -> Result<()> {
         return Err("usage: member hawser|own ID ADDRESS DIRECTORY MODE ID=ADDRESS...".into());
     };
     // SAFETY: the handler only ends the process. The example has no orderly shutdown.
-    unsafe {
-        libc::signal(
-            libc::SIGTERM,
-            exit_at_once as *const () as libc::sighandler_t,
-        )
-    };
+    unsafe { libc::signal(libc::SIGTERM, exit_at_once as *const () as libc::sighandler_t) };
     let mut voters = 0;
     if mode == "found" {
         for (id, _) in members.iter().filter_map(|member| member.split_once('=')) {
@@ -50,15 +45,8 @@ fn main() -> Result<()> {
     std::thread::spawn(move || control::serve_stdin(voters));
     server::run(&server::Options {
         id: id.parse()?,
-        nodes: env::var("MEMBER_NODES")?
-            .split(',')
-            .map(str::parse)
-            .collect::<std::result::Result<_, _>>()?,
-        network: if transport == "hawser" {
-            network::Kind::Hawser
-        } else {
-            network::Kind::Grpc
-        },
+        nodes: env::var("MEMBER_NODES")?.split(',').map(str::parse).collect::<std::result::Result<_, _>>()?,
+        network: if transport == "hawser" { network::Kind::Hawser } else { network::Kind::Grpc },
         wal: Some(Path::new(directory).join("wal")),
         tick_ms: TICK_MS,
         settings: environment::hawser_options(address),

@@ -74,9 +74,7 @@ impl Groups {
 
     pub fn before_sync(&mut self, outputs: &mut Outputs) -> Result<()> {
         for group in &self.touched {
-            let Some(replica) = self.replicas.get_mut(group) else {
-                continue;
-            };
+            let Some(replica) = self.replicas.get_mut(group) else { continue };
             replica.before_sync(outputs)?;
             let earlier = replica.reported.leader;
             replica.report(outputs.network.as_mut());
@@ -90,9 +88,7 @@ impl Groups {
 
     pub fn after_sync(&mut self) {
         self.touched.retain(|group| {
-            let Some(replica) = self.replicas.get_mut(group) else {
-                return false;
-            };
+            let Some(replica) = self.replicas.get_mut(group) else { return false };
             replica.touched = replica.after_sync();
             replica.touched
         });

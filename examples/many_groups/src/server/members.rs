@@ -55,9 +55,7 @@ impl Replica {
         if self.node.raft.lead_transferee.is_none() {
             let others = self.node.store().conf_state.voters.iter().filter(|&&voter| voter != node);
             let matched = |voter: &u64| self.node.raft.prs().get(*voter).map(|progress| progress.matched);
-            let Some(successor) = others.copied().max_by_key(matched) else {
-                return Response::Invalid;
-            };
+            let Some(successor) = others.copied().max_by_key(matched) else { return Response::Invalid };
             self.node.transfer_leader(successor);
             self.wake();
         }

@@ -123,9 +123,7 @@ impl Replica {
 
     /// Notifies the Raft that its log is on the disk. Returns true if it has more output.
     pub fn after_sync(&mut self) -> bool {
-        let Some(number) = self.unsynced.take() else {
-            return false;
-        };
+        let Some(number) = self.unsynced.take() else { return false };
         self.node.on_persist_ready(number);
         self.node.advance_apply();
         self.node.has_ready()

@@ -30,15 +30,9 @@ impl Clients {
             let ticket = Ticket(next_ticket.fetch_add(1, Relaxed));
             waiting.lock().unwrap().insert(ticket, client);
             // If the node has stopped, the process is about to end.
-            let _ = inbox.send(vec![Event::Request {
-                ticket,
-                group: GROUP,
-                request,
-            }]);
+            let _ = inbox.send(vec![Event::Request { ticket, group: GROUP, request }]);
         };
-        SUBMIT
-            .set(Box::new(submit))
-            .map_err(|_| io::Error::other("the process has a node already"))?;
+        SUBMIT.set(Box::new(submit)).map_err(|_| io::Error::other("the process has a node already"))?;
         Ok(clients)
     }
 
@@ -51,10 +45,7 @@ impl Clients {
         let mut waiting = self.waiting.lock().unwrap();
         for (ticket, response) in self.unsent.drain(..) {
             // The client may have stopped waiting.
-            let _ = waiting
-                .remove(&ticket)
-                .expect("a request has one response")
-                .send(response);
+            let _ = waiting.remove(&ticket).expect("a request has one response").send(response);
         }
     }
 }

@@ -13,12 +13,7 @@ impl Machine {
 
     /// Returns the entry with this number. A number without a size stands for 64 bytes.
     pub fn command(number: u64) -> Vec<u8> {
-        entry_of(
-            number,
-            Some((number >> 32) as usize)
-                .filter(|&bytes| bytes != 0)
-                .unwrap_or(64),
-        )
+        entry_of(number, Some((number >> 32) as usize).filter(|&bytes| bytes != 0).unwrap_or(64))
     }
 
     /// Waits like a slow disk does, which also stops the only thread of the example's Rafts.
@@ -36,12 +31,8 @@ impl Machine {
 
     pub fn snapshot(&self) -> Vec<u8> {
         let mut snapshot = Vec::new();
-        write_snapshot(
-            &mut snapshot,
-            &HISTORY.lock().unwrap(),
-            BALLAST_MIB.swap(0, Relaxed),
-        )
-        .expect("a vector accepts all bytes");
+        write_snapshot(&mut snapshot, &HISTORY.lock().unwrap(), BALLAST_MIB.swap(0, Relaxed))
+            .expect("a vector accepts all bytes");
         snapshot
     }
 
