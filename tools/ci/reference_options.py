@@ -150,6 +150,8 @@ def _default(option: Option, header: str) -> str:
         return "empty"
     if option.type.startswith("uint"):
         return with_unit(number(option.default, header), option.name)
+    if option.default == "kAutoListener":
+        return "`auto`"
     return "`" + option.default.strip('"').removeprefix(f"{option.type}::") + "`"
 
 
@@ -175,7 +177,7 @@ def _other_names(option: Option, read: Read) -> str:
     if field := re.search(rf'"{option.name}=(?:%d",|" ?\+) ?o\.(\w+)',
                           read("adapters/go/options.go")):
         text += f"<br>Go: `{field[1]}`"
-    if re.search(rf'\.set\("{option.name}", ', read("adapters/rust/hawser/src/options.rs")):
+    if re.search(rf'\.set\("{option.name}", (?!")', read("adapters/rust/hawser/src/options.rs")):
         text += "<br>Rust: `Options::new`"
     return text
 

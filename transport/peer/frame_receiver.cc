@@ -36,6 +36,12 @@ bool NeedsLease(const MessageView& message, uint64_t payload_bytes) {
          !message.responses.empty();
 }
 
+// Returns true if `message`, the last one of `decoder`, is an append whose entries lie in its
+// frame.
+bool IsAppendInFrame(const MessageView& message, const MessageDecoder& decoder) {
+  return message.type == MessageType::kApp && !message.entries.empty() && !decoder.has_joined();
+}
+
 // Returns a Lease on `buffer`, which can be null.
 ABSL_ATTRIBUTE_ALWAYS_INLINE inline Lease LeaseOn(ReceiveBuffer* buffer) {
   return buffer == nullptr ? Lease() : Lease::Borrow(buffer);
@@ -143,8 +149,11 @@ ABSL_ATTRIBUTE_NOINLINE CloseReason FrameReceiver::DeliverOrCopy(DecodedMessage*
     const bool is_call = (message.zero_fields & kCallBit) != 0;
     if (decoded.is_plain_response && ABSL_PREDICT_TRUE(!is_call)) {
       reason = DeliverPlain(decoded, {1, 0}, /*buffer=*/nullptr);
-    } else if (ABSL_PREDICT_TRUE(decoded.is_single_entry && !copy_all && !is_call)) {
-      reason = DeliverPlain(decoded, {1, message.entries[0].data.size()}, buffer);
+    } else if (ABSL_PREDICT_TRUE(!copy_all && !is_call &&
+                                 (decoded.is_single_entry || IsAppendInFrame(message, decoder)))) {
+      const uint64_t bytes =
+          decoded.is_single_entry ? message.entries[0].data.size() : PayloadBytes(message);
+      reason = DeliverPlain(decoded, {1, bytes}, buffer);
       if (ABSL_PREDICT_FALSE(buffer->shared())) KeepDecodedArrays(message, header.lane, buffer);
     } else {
       reason = DeliverOrCopy(&decoded, header.lane, buffer, copy_all);
