@@ -38,8 +38,8 @@ static_assert(sizeof(SlotState) <= 56, "a group may use at most 56 bytes");
 // Updates `slot` after `message` was encoded or decoded.
 void UpdateSlot(const MessageView& message, SlotState* slot);
 
-// Returns true if `message` is a response with a commit index, as raft-rs sends them. The extended
-// encodings of such a response store the commit index in its slot.
+// Returns true if `message` is a response with a commit index, as raft-rs sends them. The encoder
+// makes such a response store the commit index in its slot.
 inline bool IsResponseWithCommit(const MessageView& message) {
   return message.commit != 0 &&
          (message.type == MessageType::kAppResp || message.type == MessageType::kHeartbeatResp);

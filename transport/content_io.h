@@ -77,8 +77,9 @@ std::unique_ptr<ContentReader> ReadUntilConfirmed(int fd, ConfirmEnd confirm);
 //
 // When the content is complete, the file and its name are synchronized with the disk, and `stored`
 // gets its path. To install the file, rename it and synchronize its directory. To refuse it, pass
-// an error to `done`, which removes the file. `stored` can run after the transport has stopped, so
-// what it uses must exist until that function is destroyed.
+// an error to `done`, which removes the file. In all other cases, the file is the application's.
+// The callbacks of several writers can overlap, and run in any order. `stored` can run after the
+// transport has stopped, so what it uses must exist until that function is destroyed.
 //
 // The names begin with "hawser-snapshot-". A writer removes the incomplete files of processes that
 // have died, but no complete ones.

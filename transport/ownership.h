@@ -51,8 +51,8 @@ struct Hold {
 // A buffer of received data, with a reference count. Links create the buffers. Applications only
 // use Lease.
 //
-// Threads: Ref and Unref can be called on any thread, ChargeTo and Keep only on the thread of the
-// event loop. Free runs on the thread that calls the last Unref.
+// Threads: Ref and Unref can be called on any thread, the other methods only while the event loop
+// delivers or reuses the buffer. Free runs on the thread that calls the last Unref.
 class ReceiveBuffer {
  public:
   void Ref() { refs_.fetch_add(1, std::memory_order_relaxed); }
@@ -63,6 +63,14 @@ class ReceiveBuffer {
   }
   // Returns true if there are other references than that of the caller.
   bool shared() const { return refs_.load(std::memory_order_acquire) > 1; }
+
+  // Like Ref, for a Lease that is made from a borrowed one (Lease::Borrow).
+  void Lend() {
+    lent_ = true;
+    Ref();
+  }
+  // Returns true if Lend was called since the last call of this function.
+  bool TakeLent() { return lent_ && std::exchange(lent_, false); }
 
   // Returns the size of the memory that a lease on this buffer keeps.
   virtual size_t held_bytes() const = 0;
@@ -92,6 +100,7 @@ class ReceiveBuffer {
   void Uncharge();
 
   std::atomic<uint32_t> refs_{1};
+  bool lent_ = false;
   std::shared_ptr<ReceiveAccount> account_;
   size_t charged_bytes_ = 0;
   std::vector<std::shared_ptr<const void>> kept_;  // Empty without `account_`.
@@ -130,7 +139,7 @@ class Lease {
 
   // Returns another lease on the same data.
   Lease Share() const {
-    if (buffer_ != nullptr) buffer_->Ref();
+    if (buffer_ != nullptr) borrowed_ ? buffer_->Lend() : buffer_->Ref();
     return Lease(buffer_);
   }
 
@@ -144,7 +153,7 @@ class Lease {
   // Lease. This is for applications that must keep it as a plain pointer, for example in a C
   // interface.
   ReceiveBuffer* Detach() {
-    if (std::exchange(borrowed_, false)) buffer_->Ref();
+    if (std::exchange(borrowed_, false)) buffer_->Lend();
     return std::exchange(buffer_, nullptr);
   }
 

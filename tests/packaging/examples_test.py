@@ -333,6 +333,22 @@ class ExamplesTest(unittest.TestCase):
                          r"(?s)StructHasAFieldThatWouldNotArrive[^\n]*toy::Entry.*error")
         self.assertRegex(result.stderr, "error.*MsgAppResp lacks etcd's number")
 
+    def test_further_functions_that_would_not_run_fail_the_build(self) -> None:
+        get = """absl::Status GetFurther(const toy::Message&, hawser::MessageType,
+                                         hawser::FurtherFields*);"""
+        put = "bool SetFurther(const hawser::FurtherFields&, toy::Message*);"
+        flags = self.flags_of("--cflags", "hawser-raft-network")
+        for functions, error in ((get + put, "must be public and static"),
+                                 ("static " + get, "needs both GetFurther and SetFurther")):
+            source = f"""
+                #include "{EXAMPLES}/toy_raft.h"
+                #include "hawser/adapters/raft_network/raft_network.h"
+                struct Fields : hawser::PlainFields<toy::Message> {{ {functions} }};
+                hawser::RaftNetwork<toy::Message, Fields> network({{}});"""
+            result = subprocess.run([*CXX, "-fsyntax-only", "-xc++", "-", *flags], input=source,
+                                    capture_output=True, text=True, check=False)
+            self.assertRegex(result.stderr, f"error.*{error}")
+
     def test_certificates_are_added_for_further_nodes(self) -> None:
         directory = os.path.join(self.scratch, "certificates")
         os.mkdir(directory)

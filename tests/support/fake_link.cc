@@ -70,6 +70,7 @@ FakeLink::FakeLink(FakeProvider* provider, std::string remote_address, LinkEvent
       out_(&network_->PathOf(local_address_, remote_address_)),
       in_(&network_->PathOf(remote_address_, local_address_)),
       events_(events) {
+  if (kind_ == LinkKind::kGrpc) identity_.exposure = network_->exposure_;
   if (out_->tcp.has_value()) tcp_ = std::make_unique<FakeTcp>(*out_->tcp, network_->now_ns());
 }
 

@@ -153,6 +153,8 @@ class FakeNetwork final : public Clock {
   // Sets whether later gRPC links can move to another connection. The default is true. Without it,
   // nodes behave as towards a peer without the feature RESUME.
   void set_resumable(bool resumable) { resumable_ = resumable; }
+  // Sets the exposure of the gRPC links that are made from now on.
+  void set_exposure(Exposure exposure) { exposure_ = exposure; }
   bool resumable() const { return resumable_; }
   // Sets whether later RDMA links have a Card. The default is true. Without it, nodes behave as
   // towards a peer without the feature CARRY_OVER.
@@ -218,6 +220,7 @@ class FakeNetwork final : public Clock {
   uint64_t connections_ = 0;
   uint64_t dials_ = 0;
   bool resumable_ = true;
+  Exposure exposure_ = Exposure::kNone;
   bool has_cards_ = true;
   bool proxied_ = false;
   bool reads_parts_ = true;

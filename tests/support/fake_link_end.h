@@ -56,6 +56,7 @@ class FakeLink final : public Link, public Card, public std::enable_shared_from_
   // Implements Link.
   LinkKind kind() const override { return kind_; }
   const std::string& remote_address() const override { return remote_address_; }
+  const LinkIdentity& identity() const override { return identity_; }
   int64_t earlier_attempts_ns() const override { return out_->earlier_attempts_ns; }
   uint32_t frame_bytes_max() const override;
   bool has_trailer() const override { return protected_slot_bytes_ != 0; }
@@ -195,6 +196,7 @@ class FakeLink final : public Link, public Card, public std::enable_shared_from_
   const uint32_t protected_slot_bytes_;  // 0 if frames are not protected.
   const std::string local_address_;
   const std::string remote_address_;
+  LinkIdentity identity_;
   FakeNetwork::Path* const out_;
   FakeNetwork::Path* const in_;
   LinkEvents* events_;

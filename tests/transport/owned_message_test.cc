@@ -155,6 +155,17 @@ TEST_P(QueuedViewTest, CopyOfAViewIsValidWhileItsLeaseIsKept) {
   EXPECT_TRUE(queued_snapshots == snapshots);
 }
 
+TEST_P(QueuedViewTest, KeptLeaseIsNotChargedForTheArraysOfOtherMessages) {
+  b_->raft.on_message = [this](NodeId, GroupId group, const MessageView& message, Lease* lease) {
+    if (group == 1) queue_.emplace_back(message, lease->Share());
+  };
+  a_->Send(2, /*group=*/1, TestAppend(1, "kept").view());
+  for (uint64_t i = 0; i < 1000; ++i) a_->Send(2, /*group=*/0, TestAppend(i, "x").view());
+  ASSERT_TRUE(cluster_.RunUntil([&] { return Acknowledged() == 1001; }));
+  EXPECT_EQ(queue_.at(0).first.entries[0].data, "kept");
+  EXPECT_LT(b_->Describe(1).leased_bytes, 500 * sizeof(EntryView));
+}
+
 TEST_P(QueuedViewTest, ArraysCountForTheLimitAndCloseNoLink) {
   constexpr size_t kEntries = 5000;
   constexpr uint64_t kAppends = 200;

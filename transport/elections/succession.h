@@ -48,7 +48,7 @@ class Succession {
   // REQUIRES: `lost.voters` contains `self`.
   Succession(NodeId self, LostLeader lost);
 
-  // Replaces the log and the voters. REQUIRES: `lost` has the same group, leader and term.
+  // Replaces the log. REQUIRES: all other fields of `lost` are the same.
   void Update(LostLeader lost);
   // Handles a report of `from`, which counts until the next one.
   void OnReport(NodeId from, const VoterReport& report);

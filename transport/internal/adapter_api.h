@@ -42,10 +42,10 @@ class AdapterApi {
   // endpoint kStatusEndpoint with an empty request. admin::AdminServer uses this.
   void ShareStatus(std::string status) { transport_->ShareStatus(std::move(status)); }
 
-  // Calls `on_connected` whenever RaftHandler::OnPeerChange reports a node as connected, and when a
-  // connected node gets a gRPC connection that the other side has dialed. `dialed_by_peer` is true
-  // if the peer has dialed the newest one. The function runs on the thread of the event loop, and
-  // must not call the transport. Must be called before Transport::Start.
+  // Calls `on_connected` whenever RaftHandler::OnPeerChange reports a node as connected, and when
+  // `dialed_by_peer` changes for a connected node. That is true if the peer has dialed the newest
+  // gRPC connection. The function runs on the thread of the event loop, and must not call the
+  // transport. Must be called before Transport::Start.
   void WatchConnections(
       std::function<void(NodeId node, LinkKind link, bool dialed_by_peer)> on_connected) {
     transport_->WatchConnections(std::move(on_connected));

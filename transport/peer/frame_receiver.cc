@@ -112,7 +112,7 @@ void FrameReceiver::Keep(const std::shared_ptr<const void>& arrays, size_t bytes
 ABSL_ATTRIBUTE_NOINLINE void FrameReceiver::KeepDecodedArrays(const MessageView& message, Lane lane,
                                                               ReceiveBuffer* buffer) {
   // The application sees only the bytes of these two types.
-  if (message.type == kCallType || message.type == kCallResponseType) return;
+  if (message.type == kCallType || message.type == kCallResponseType || !buffer->shared()) return;
   decoders_[static_cast<int>(lane)].ReleaseArrays(
       message, [&](const auto& arrays, size_t bytes) { Keep(arrays, bytes, buffer); });
 }
@@ -120,7 +120,7 @@ ABSL_ATTRIBUTE_NOINLINE void FrameReceiver::KeepDecodedArrays(const MessageView&
 ABSL_ATTRIBUTE_ALWAYS_INLINE inline CloseReason FrameReceiver::DeliverInPlace(
     DecodedMessage* decoded, Lane lane, ReceiveBuffer* buffer) {
   const CloseReason reason = Deliver(decoded, lane, buffer);
-  if (buffer->shared()) KeepDecodedArrays(decoded->message, lane, buffer);
+  if (buffer->TakeLent()) KeepDecodedArrays(decoded->message, lane, buffer);
   return reason;
 }
 
@@ -154,7 +154,7 @@ ABSL_ATTRIBUTE_NOINLINE CloseReason FrameReceiver::DeliverOrCopy(DecodedMessage*
       const uint64_t bytes =
           decoded.is_single_entry ? message.entries[0].data.size() : PayloadBytes(message);
       reason = DeliverPlain(decoded, {1, bytes}, buffer);
-      if (ABSL_PREDICT_FALSE(buffer->shared())) KeepDecodedArrays(message, header.lane, buffer);
+      if (ABSL_PREDICT_FALSE(buffer->TakeLent())) KeepDecodedArrays(message, header.lane, buffer);
     } else {
       reason = DeliverOrCopy(&decoded, header.lane, buffer, copy_all);
     }
@@ -193,7 +193,7 @@ CloseReason FrameReceiver::DeliverRun(Lane lane, ReceiveBuffer* buffer, bool cop
   if (merged.message.entries.empty()) return DeliverPlain(merged, originals, /*buffer=*/nullptr);
   if (!copy_all) {
     const CloseReason reason = DeliverPlain(merged, originals, buffer);
-    if (buffer->shared()) {
+    if (buffer->TakeLent() && buffer->shared()) {
       run_.ReleaseArrays([&](const auto& arrays, size_t bytes) { Keep(arrays, bytes, buffer); });
     }
     return reason;

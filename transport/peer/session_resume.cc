@@ -7,6 +7,15 @@
 #include "transport/peer/session.h"
 
 namespace hawser {
+namespace {
+
+// Returns true if `link` would need checksums on `connection`, and has begun without that need.
+bool WouldLackChecksums(const FrameChannel& link, const Link& connection) {
+  return connection.identity().exposure == Exposure::kNetwork && link.trailer_bytes() == 0 &&
+         link.link()->identity().exposure != Exposure::kNetwork;
+}
+
+}  // namespace
 
 // --- The session of the new connection ---
 
@@ -25,7 +34,8 @@ void Session::OfferToResume(const Peer* peer, Hello* hello) {
   hello->features |= kFeatureResume;
   hello->link_id = frames_.link_number();
   Session* const old = peer == nullptr ? nullptr : peer->grpc_link();
-  if (dialed() ? old != nullptr && old->NeedsConnection() : IsAskedFor(old)) {
+  const bool wanted = dialed() ? old != nullptr && old->NeedsConnection() : IsAskedFor(old);
+  if (wanted && !WouldLackChecksums(old->frames_, *frames_.link())) {
     offered_link_ = old->frames_.link_number();
     hello->resumed_link_id = old->remote_hello_.link_id;
     hello->resumed_frames = old->resumption_.received();

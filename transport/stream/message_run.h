@@ -19,7 +19,8 @@ namespace hawser {
 // A run consists of appends that continue each other, or of successful responses whose indexes do
 // not fall. Its messages have the same group, sender, receiver and term, and no other fields than
 // those that a run can represent. The run refers to the data of their entries, but not to their
-// arrays. It allocates memory only for a run that is longer than all earlier ones.
+// arrays. It allocates memory only for a run that is longer than all earlier ones, and in
+// ReleaseArrays.
 // Each FrameReceiver has one instance. Not thread-safe.
 class MessageRun {
  public:

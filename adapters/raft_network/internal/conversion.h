@@ -31,12 +31,14 @@ using GetFurtherResult = decltype(Fields::GetFurther(std::declval<const Message&
 template <typename Fields, typename Message>
 using SetFurtherResult = decltype(Fields::SetFurther(FurtherFields(), std::declval<Message*>()));
 
-// Names the two functions for further fields, so that those of two structs can be compared.
+// Name the two functions for further fields, so that those of two structs can be compared.
 template <typename Fields, typename Message>
-using FurtherFunctions = std::pair<
+using GetFurtherName =
     std::integral_constant<absl::Status (*)(const Message&, MessageType, FurtherFields*),
-                           &Fields::GetFurther>,
-    std::integral_constant<bool (*)(const FurtherFields&, Message*), &Fields::SetFurther>>;
+                           &Fields::GetFurther>;
+template <typename Fields, typename Message>
+using SetFurtherName =
+    std::integral_constant<bool (*)(const FurtherFields&, Message*), &Fields::SetFurther>;
 
 // True if the default conversion can find further fields in a Message that Fields converts.
 template <typename Fields, typename Message>
@@ -44,13 +46,12 @@ inline constexpr bool kDefaultApplies =
     kIsProtobuf<Message> ? kHasKnownNames<Message>
                          : std::is_base_of_v<PlainFields<Message>, Fields>;
 
-// True if GetFurther and SetFurther of Fields are those of the default conversion.
-template <typename Fields, typename Message>
-constexpr bool InheritsFurther() {
+// True if the function of Fields that Name names is that of the default conversion.
+template <template <typename...> class Name, typename Fields, typename Message>
+constexpr bool Inherits() {
   if constexpr (kDefaultApplies<Fields, Message>) {
-    if constexpr (kDetected<FurtherFunctions, Fields, Message>) {
-      return std::is_same_v<FurtherFunctions<Fields, Message>,
-                            FurtherFunctions<DefaultFields<Message>, Message>>;
+    if constexpr (kDetected<Name, Fields, Message>) {
+      return std::is_same_v<Name<Fields, Message>, Name<DefaultFields<Message>, Message>>;
     }
   }
   return false;
@@ -125,10 +126,14 @@ class Conversion {
 
  private:
   static constexpr bool kHasDefault = kDefaultApplies<Fields, Message>;
-  static constexpr bool kInherits = InheritsFurther<Fields, Message>();
+  static constexpr bool kInherits = Inherits<GetFurtherName, Fields, Message>();
   static constexpr bool kHasFurther = kDetected<GetFurtherResult, Fields, Message>;
-  static_assert(kHasFurther == kDetected<SetFurtherResult, Fields, Message>,
+  static_assert(kHasFurther == kDetected<SetFurtherResult, Fields, Message> &&
+                    kInherits == Inherits<SetFurtherName, Fields, Message>(),
                 "Fields needs both GetFurther and SetFurther, as protobuf_fields.h declares them");
+  static_assert(kHasFurther || !std::is_base_of_v<DefaultFields<Message>, Fields>,
+                "GetFurther and SetFurther must be public and static, and have the parameters "
+                "that protobuf_fields.h declares");
   static_assert(kHasFurther || kHasDefault || !kIsProtobuf<Message>,
                 "Hawser cannot find the further fields of a class with other names, so Fields "
                 "needs GetFurther and SetFurther, as protobuf_fields.h declares them");

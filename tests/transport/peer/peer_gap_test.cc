@@ -88,6 +88,16 @@ class GapPair {
   uint64_t sent_ = 0;
 };
 
+TEST(PeerExposureTest, LinkWithoutChecksumsIsNotResumedOnAConnectionThatNeedsThem) {
+  GapPair pair(/*round_trip_us=*/100);
+  ASSERT_FALSE(pair.nodes[0]->Describe(2).checksums);
+  pair.cluster.network.set_exposure(Exposure::kNetwork);
+  pair.Gap(1500);
+  pair.SendFor(3000);
+  ASSERT_GT(pair.connects(), 1u);
+  EXPECT_TRUE(pair.nodes[0]->Describe(2).checksums);
+}
+
 // The parameter is the round trip in microseconds.
 class PeerGapTest : public ::testing::TestWithParam<int64_t> {
  protected:
