@@ -244,6 +244,7 @@ func TestErrorsOfSnapshotsKeepTheirKind(t *testing.T) {
 		t.Errorf("to a node without a directory: %q: %v", kindOf(err), err)
 	}
 	expectKind(t, "not a MsgSnap", "ErrMalformed", func(s *scene) error {
-		return s.from.SendSnapshotEnvelope(s.ctx, &hawser.Envelope{Node: 2, Message: hawser.Message{Type: 3}}, strings.NewReader(""), 0)
+		e := &hawser.Envelope{Node: 2, Message: hawser.Message{Type: 3}}
+		return s.from.SendSnapshotEnvelope(s.ctx, e, strings.NewReader(""), 0)
 	})
 }

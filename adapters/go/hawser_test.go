@@ -40,6 +40,10 @@ func pair(t *testing.T, handler Handler) (*Node, *Node) {
 	return a, b
 }
 
+func snapshotFor(node uint64) *Envelope {
+	return &Envelope{Node: node, Message: Message{Type: MsgSnap}}
+}
+
 func soon(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	t.Cleanup(cancel)
@@ -174,7 +178,7 @@ func TestSnapshotThatCannotArriveEnds(t *testing.T) {
 	send := func(ctx context.Context, to uint64) error {
 		ended := make(chan error, 1)
 		go func() {
-			ended <- a.SendSnapshotEnvelope(ctx, &Envelope{Node: to, Message: Message{Type: 7}}, bytes.NewReader(data), int64(len(data)))
+			ended <- a.SendSnapshotEnvelope(ctx, snapshotFor(to), bytes.NewReader(data), int64(len(data)))
 		}()
 		return receive(t, ended)
 	}
@@ -238,7 +242,8 @@ func TestDataArrivesBeforeItsCall(t *testing.T) {
 			r.Respond(append(r.Data, data...))
 		}()
 	}}})
-	response, err := a.CallWithContent(soon(t), 2, "install", []byte("got "), strings.NewReader("data"), ContentTimeouts{})
+	response, err := a.CallWithContent(soon(t), 2, "install", []byte("got "), strings.NewReader("data"),
+		ContentTimeouts{})
 	if err != nil || string(response) != "got data" {
 		t.Errorf("%q, %v", response, err)
 	}

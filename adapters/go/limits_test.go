@@ -111,10 +111,11 @@ func TestTooLargeMessageIsRefusedWithoutMemory(t *testing.T) {
 	a, _ := pair(t, Handler{Envelope: func(e *Envelope) { terms <- e.Message.Term }})
 	refuse := func(m Message) {
 		m.To = 2
-		if err := a.SendEnvelope(&Envelope{Node: 2, Message: m}); err != ErrTooLarge {
+		e := &Envelope{Node: 2, Message: m}
+		if err := a.SendEnvelope(e); err != ErrTooLarge {
 			t.Errorf("Send: %v", err)
 		}
-		if err := a.SendSnapshotEnvelope(soon(t), &Envelope{Node: 2, Message: m}, strings.NewReader(""), 0); err != ErrTooLarge {
+		if err := a.SendSnapshotEnvelope(soon(t), e, strings.NewReader(""), 0); err != ErrTooLarge {
 			t.Errorf("SendSnapshot: %v", err)
 		}
 		results := a.SendBatch([]Envelope{{Node: 2, Message: Message{Type: 3, Term: 1}}, {Node: 2, Message: m},
@@ -141,7 +142,8 @@ func TestTooLargeMessageIsRefusedWithoutMemory(t *testing.T) {
 func TestOptionSetsLimitOfMessages(t *testing.T) {
 	a := create(t, 1, Handler{}, map[string]string{"message_bytes_max": " 65536\n"})
 	for size, expected := range map[int]error{65536: ErrUnknownPeer, 65537: ErrTooLarge} {
-		if err := a.SendEnvelope(&Envelope{Node: 2, Message: Message{Type: 8, Context: make([]byte, size)}}); err != expected {
+		m := Message{Type: 8, Context: make([]byte, size)}
+		if err := a.SendEnvelope(&Envelope{Node: 2, Message: m}); err != expected {
 			t.Errorf("%d bytes: %v", size, err)
 		}
 	}
@@ -168,7 +170,7 @@ func TestSendBatchDoesNotReserveMemoryForAllMessages(t *testing.T) {
 
 func TestNegativeSnapshotSizeIsRefused(t *testing.T) {
 	a, _ := pair(t, Handler{})
-	err := a.SendSnapshotEnvelope(soon(t), &Envelope{Node: 2, Message: Message{Type: 7}}, strings.NewReader(""), -1)
+	err := a.SendSnapshotEnvelope(soon(t), snapshotFor(2), strings.NewReader(""), -1)
 	if lost, ok := err.(*SnapshotError); !ok || !strings.Contains(lost.Text, "negative") {
 		t.Error(err)
 	}
@@ -296,7 +298,7 @@ func TestUnusableTempDirectoryStopsOnlyReceiverOfSnapshots(t *testing.T) {
 			t.Fatal(err)
 		}
 		var lost *SnapshotError
-		err := a.SendSnapshotEnvelope(soon(t), &Envelope{Node: 2, Message: Message{Type: 7}}, bytes.NewReader([]byte{1}), 1)
+		err := a.SendSnapshotEnvelope(soon(t), snapshotFor(2), bytes.NewReader([]byte{1}), 1)
 		if !errors.As(err, &lost) {
 			t.Errorf("a snapshot to a node without a directory: %v", err)
 		}

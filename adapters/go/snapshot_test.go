@@ -30,7 +30,7 @@ func stalledReader(t *testing.T) (io.Reader, chan struct{}) {
 
 func sendInBackground(ctx context.Context, from *Node, data io.Reader, size int64) chan error {
 	return inBackground(func() error {
-		return from.SendSnapshotEnvelope(ctx, &Envelope{Node: 2, Message: Message{Type: 7}}, data, size)
+		return from.SendSnapshotEnvelope(ctx, snapshotFor(2), data, size)
 	})
 }
 
@@ -72,7 +72,7 @@ func TestSnapshotEndsWithContextWhileHandlerBlocks(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)
 	defer cancel()
 	ended := inBackground(func() error {
-		return node.SendSnapshotEnvelope(ctx, &Envelope{Node: 1, Message: Message{Type: 7}}, strings.NewReader("x"), 1)
+		return node.SendSnapshotEnvelope(ctx, snapshotFor(1), strings.NewReader("x"), 1)
 	})
 	if err := receive(t, ended); err != context.DeadlineExceeded {
 		t.Error(err)
@@ -128,7 +128,8 @@ func TestErrorWithLastBytesKeepsSnapshotFromArriving(t *testing.T) {
 	if err := receive(t, sendInBackground(soon(t), a, data, 1000)); !errors.Is(err, errBroken) {
 		t.Error(err)
 	}
-	err := a.SendSnapshotEnvelope(soon(t), &Envelope{Node: 2, Message: Message{Type: 7, Term: 2}}, strings.NewReader("x"), 1)
+	e := &Envelope{Node: 2, Message: Message{Type: 7, Term: 2}}
+	err := a.SendSnapshotEnvelope(soon(t), e, strings.NewReader("x"), 1)
 	if err != nil || receive(t, terms) != 2 {
 		t.Errorf("the good snapshot is not the first to arrive: %v", err)
 	}
@@ -144,7 +145,7 @@ func TestResultOfSendDoesNotEndSendSnapshot(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := sendInBackground(ctx, a, data, 1000)
 	receive(t, reading)
-	if err := errors.Join(a.SendEnvelope(&Envelope{Node: 2, Message: Message{Type: 7}}), receive(t, results)); err != nil {
+	if err := errors.Join(a.SendEnvelope(snapshotFor(2)), receive(t, results)); err != nil {
 		t.Error(err)
 	}
 	cancel()
@@ -183,7 +184,7 @@ func TestLostSnapshotOfSendDoesNotEndSendSnapshot(t *testing.T) {
 	results := make(chan error, 1)
 	a := create(t, 1, Handler{SnapshotEnded: func(_, _ uint64, err error) { results <- err }}, nil)
 	must(t, a.SetPeer(2))
-	must(t, a.SendEnvelope(&Envelope{Node: 2, Message: Message{Type: MsgSnap}})) // It expires, because the peer is away.
+	must(t, a.SendEnvelope(snapshotFor(2))) // It expires, because the peer is away.
 	data, writer := io.Pipe()
 	ended := sendInBackground(soon(t), a, data, 1)
 	select {
@@ -207,7 +208,8 @@ func TestFailedSendSnapshotMakesItsGroupUnreachable(t *testing.T) {
 		Unreachable:   func(_, group uint64) { groups <- group },
 		SnapshotEnded: func(_, _ uint64, err error) { t.Error("SnapshotEnded is called: ", err) },
 	}, nil)
-	err := a.SendSnapshotEnvelope(soon(t), &Envelope{Node: 2, Group: 9, Message: Message{Type: MsgSnap}}, strings.NewReader("x"), 1)
+	e := &Envelope{Node: 2, Group: 9, Message: Message{Type: MsgSnap}}
+	err := a.SendSnapshotEnvelope(soon(t), e, strings.NewReader("x"), 1)
 	lost, ok := err.(*SnapshotError)
 	if !ok || !strings.HasPrefix(lost.Text, "not_sent: ") || receive(t, groups) != 9 {
 		t.Error(err)

@@ -70,7 +70,7 @@ func TestHandlerThatWaitsForItsNodeEndsWithItsContext(t *testing.T) {
 		}
 		_, err := n.Call(brief(), 1, "echo", nil)
 		results <- err
-		results <- n.SendSnapshotEnvelope(brief(), &Envelope{Node: 1, Message: Message{Type: 7}}, strings.NewReader("x"), 1)
+		results <- n.SendSnapshotEnvelope(brief(), snapshotFor(1), strings.NewReader("x"), 1)
 	})
 	trigger()
 	for i := 0; i < cap(results); i++ {
@@ -139,7 +139,8 @@ func TestCloseRemovesDataWithoutCall(t *testing.T) {
 		t.Fatal(err)
 	}
 	const groupOfData = 1<<64 - 1
-	err := a.SendSnapshotEnvelope(soon(t), &Envelope{Node: 2, Group: groupOfData, Message: Message{Type: 7}}, strings.NewReader("x"), 1)
+	e := &Envelope{Node: 2, Group: groupOfData, Message: Message{Type: 7}}
+	err := a.SendSnapshotEnvelope(soon(t), e, strings.NewReader("x"), 1)
 	if err != nil {
 		t.Fatal(err)
 	}
