@@ -119,7 +119,8 @@ func (n *process) call(ctx context.Context, g generator, peer uint64) {
 func (n *process) sendSnapshot(ctx context.Context, g generator, peer uint64) {
 	k, hasUnknownFields := n.program.newKey(g), g.Intn(2) == 0
 	on := track{n.number, peer, uint64(g.Intn(programGroups)), MsgSnap}
-	e := k.envelope(on, 0, hasUnknownFields)
+	// The receiver would take a snapshot that differs only in its term for a repetition.
+	e := k.envelope(on, uint64(k), hasUnknownFields)
 	e.Message.Snapshot = nil // The source has the data.
 	source, size := k.source(true)
 	err := n.SendSnapshotEnvelope(ctx, e, source, size)
