@@ -50,7 +50,8 @@ enum {
   HAWSER_MESSAGE = 1,          /* A hawser_message. */
   HAWSER_CONNECTED = 2,        /* `node` is connected, or uses another link. `text` has its kind.
                                 * `messages` is 1 if `node` has dialed the gRPC link, otherwise 0.
-                                * The record is repeated when that changes. */
+                                * The record is repeated when that changes. Messages and calls of
+                                * `node` can precede it. */
   HAWSER_DISCONNECTED = 3,     /* `node` is disconnected. `text` has the reason. */
   HAWSER_UNREACHABLE = 4,      /* Messages of `group` to `node` or the connection were lost. */
   HAWSER_SNAPSHOT_HANDLED = 5, /* `node` has handled a MsgSnap of `group`. */

@@ -29,7 +29,7 @@ const (
 	// addressesHeader is a header of the response that has the option advertised_addresses, if it is
 	// set. It replaces the port in the body.
 	addressesHeader = "X-Hawser-Addresses"
-	// upgradesHeader is in each request and response. It states that the member has upgrade.go.
+	// upgradesHeader is in each request and response. A member of 0.3.5 needs it.
 	upgradesHeader = "X-Hawser-Upgrades"
 	// memberHeader has the id of the member that responds.
 	memberHeader = "X-Hawser-Member"
@@ -122,15 +122,15 @@ func (c *portClient) requestAddresses(ctx context.Context, id types.ID, u url.UR
 	if response.StatusCode != http.StatusOK {
 		return nil, refusalIn(response)
 	}
-	if found := response.Header.Get(memberHeader); found != "" && found != id.String() {
+	if found := response.Header.Get(memberHeader); found != id.String() {
 		return nil, fmt.Errorf("member ID mismatch: %.16q is at the URL of %q", found, id)
 	}
 	addresses, err := c.ownPortIn(ctx, response, id, u)
 	// The member has no port, or only one of the two members has TLS.
-	if err != nil && response.Header.Get(upgradesHeader) != "" {
+	if err != nil {
 		return []string{hawser.AppAddress(u.String())}, nil
 	}
-	return addresses, err
+	return addresses, nil
 }
 
 // ownPortIn returns the addresses of the port in the response from a peer URL, when the node can

@@ -110,6 +110,7 @@ type Handler struct {
 	// Writable reports that a node accepts messages again after ErrQueueFull.
 	Writable func(node uint64)
 	// Connected reports that a node is connected or disconnected, and its link or the reason.
+	// A connected node is reported again if its link changes, or the side that has dialed.
 	Connected func(node uint64, connected bool, text string)
 	// Refused reports that a node does not accept this node, and the reason in words.
 	Refused func(node uint64, reason string)

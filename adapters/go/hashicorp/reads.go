@@ -17,8 +17,8 @@ import (
 
 var errReadWithoutRaft = errors.New("hawser: a read barrier needs a Raft from Transport.NewRaft")
 
-// ReadBarrier returns nil if this server leads, and its state machine has every write that any
-// server has acknowledged before the call. A read that follows is linearizable.
+// ReadBarrier returns nil if this server leads, and its state machine has every write whose
+// Apply has returned before the call, at any server. A read that follows is linearizable.
 //
 // The call waits until a majority of the voters has accepted a heartbeat that was sent after the call
 // began. Concurrent calls share these heartbeats, and servers without Hawser count too. For the first
@@ -120,10 +120,25 @@ func (c *confirmations) requestHeartbeats(r *attachedRaft) {
 	for {
 		select {
 		case <-c.wanted:
-			r.VerifyLeader()
+			c.verify(r)
 		case <-c.transport.open.Done():
 			return
 		}
+	}
+}
+
+// verify calls VerifyLeader and waits for its result, because more than 64 open futures can block
+// Raft's heartbeats, and thereby its Shutdown. Raft may never end a future, so the wait has a limit.
+func (c *confirmations) verify(r *attachedRaft) {
+	ended := make(chan error, 1)
+	future := r.VerifyLeader()
+	go func() { ended <- future.Error() }()
+	patience := time.NewTimer(r.leaseTimeout)
+	defer patience.Stop()
+	select {
+	case <-ended:
+	case <-patience.C:
+	case <-c.transport.open.Done():
 	}
 }
 

@@ -106,6 +106,22 @@ func TestFastElectionReadBarrierIgnoresResponsesToEarlierHeartbeats(t *testing.T
 	expectLostLeadership(t, receive(t, ended))
 }
 
+func TestFastElectionManyWaitingReadsDoNotBlockShutdown(t *testing.T) {
+	leader, a, b := newReadingLeader(t)
+	heldAtA, passAtA := a.holdResponses(t)
+	heldAtB, passAtB := b.holdResponses(t)
+	leader.VerifyLeader()
+	receive(t, heldAtA)
+	receive(t, heldAtB)
+	for range 200 {
+		leader.startRead(t)
+	}
+	stopped := leader.Shutdown()
+	passAtA <- true
+	passAtB <- true
+	must(t, receive(t, inBackground(stopped.Error)))
+}
+
 func TestFastElectionReadBarrierIgnoresNonvoters(t *testing.T) {
 	leader, a, b := newReadingLeader(t)
 	must(t, leader.DemoteVoter(idOf(b.transport), 0, patience).Error())
