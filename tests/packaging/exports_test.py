@@ -104,9 +104,8 @@ class ExportsTest(unittest.TestCase):
 
     def test_dynamic_dependencies_and_search_paths(self):
         """Checks that verbs libraries are not linked and that no build directory is searched."""
-        # Programs that use a C interface of version 0.1.0 need the number 0.1.
         for name, number in (("libhawser.so", r"\d+"), ("libhawser_admin.so", r"\d+"),
-                             ("libhawser_c.so", r"0\.1"), ("libhawser_raft.so", r"0\.1")):
+                             ("libhawser_c.so", r"0\.4"), ("libhawser_raft.so", r"0\.4")):
             dynamic = installed.run(["readelf", "-d", self.library(name)])
             self.assertRegex(dynamic, rf"Library soname: \[{name}\.{number}\]")
             self.assertNotRegex(dynamic, "ibverbs|rdmacm|gtest")
