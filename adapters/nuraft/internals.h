@@ -4,7 +4,8 @@
 // Contains every use of protected members of nuraft::raft_server. No public method lets a follower
 // grant or request a pre-vote before its election timeout, or reaches a leader's record of a
 // follower, or does the work of its threads. voter_test.cc, large_test.cc, conflicts_test.cc,
-// empty_appends_test.cc and manager_test.cc in tests/adapters/nuraft check their effects.
+// empty_appends_test.cc, term_guard_test.cc and manager_test.cc in tests/adapters/nuraft check
+// their effects.
 
 #include <algorithm>
 #include <cstddef>
@@ -110,6 +111,60 @@ class NuRaftInternals {
     }
   }
 
+  // Makes a leader step down. Unlike yield_leadership, cannot be refused.
+  void StepDown() {
+    server_.*& Access::leader_ = -1;
+    (server_.*&Access::become_follower)();
+    server_.*& Access::hb_alive_ = false;
+  }
+
+  // True if the server is a learner in the configuration that it has applied.
+  bool IsLearner() const { return server_.*&Access::im_learner_; }
+
+  // True if a leader has committed a configuration after `index` that will make it a learner.
+  bool IsDemotedAfter(uint64_t index) const {
+    if (!(server_.*&Access::config_changing_) || HasEnded(server_)) return false;
+    for (uint64_t at = server_.get_target_committed_log_idx(); at > index; --at) {
+      const auto entry = server_.get_log_store()->entry_at(at);
+      if (entry == nullptr || entry->get_val_type() != ::nuraft::conf) continue;
+      const auto bytes = ::nuraft::buffer::clone(entry->get_buf());
+      const auto own = ::nuraft::cluster_config::deserialize(*bytes)->get_server(server_.get_id());
+      return own != nullptr && own->is_learner();
+    }
+    return false;
+  }
+
+  // If a leader yields to a server that is no voter, chooses the responding voter with the highest
+  // priority instead, if there is one.
+  void YieldOnlyToVoter() {
+    auto& successor = server_.*&Access::next_leader_candidate_;
+    const ::nuraft::peer* const chosen = FindPeer(successor);
+    if (!(server_.*&Access::write_paused_) || chosen == nullptr) return;
+    if (!chosen->is_learner() && !chosen->is_new_joiner()) return;
+    const uint64_t silence_us = uint64_t{2000} * server_.get_current_params().heart_beat_interval_;
+    int32_t priority = 0;
+    for (const auto& [id, peer] : server_.*&Access::peers_) {
+      const bool responds = peer->get_matched_idx() > 0 && peer->get_resp_timer_us() <= silence_us;
+      if (!responds || !(server_.*&Access::is_regular_member)(peer)) continue;
+      if (peer->get_config().get_priority() <= priority) continue;
+      priority = peer->get_config().get_priority();
+      successor = id;
+    }
+    if (priority > 0) SendAppend(successor);
+  }
+
+  // Postpones the transfer of leadership_transfer_min_wait_time_ if the servers with a higher
+  // priority than the leader are no voters. Each of its successors would yield again.
+  void TransferOnlyToVoter() {
+    bool is_outranked = false;
+    for (const auto& [id, peer] : server_.*&Access::peers_) {
+      if (peer->get_config().get_priority() <= server_.*&Access::my_priority_) continue;
+      if ((server_.*&Access::is_regular_member)(peer)) return;
+      is_outranked = true;
+    }
+    if (is_outranked) (server_.*&Access::status_check_timer_).reset();
+  }
+
   // Leaves stream mode until `follower` accepts an append. A snapshot does not advance the position
   // in the stream, so the leader would repeat it for ever.
   void EndStream(int32_t follower) {
@@ -209,19 +264,23 @@ class NuRaftInternals {
   // Has no instances. Pointers to these members apply to any raft_server.
   struct Access : ::nuraft::raft_server {
     using raft_server::append_entries_in_bg_exec;
+    using raft_server::become_follower;
     using raft_server::check_leadership_validity;
     using raft_server::clear_snapshot_sync_ctx;
     using raft_server::commit_in_bg_exec;
+    using raft_server::config_changing_;
     using raft_server::ctx_;
     using raft_server::get_not_responding_peers_count;
     using raft_server::get_num_voting_members;
     using raft_server::get_quorum_for_commit;
     using raft_server::get_quorum_for_election;
     using raft_server::hb_alive_;
+    using raft_server::im_learner_;
     using raft_server::is_regular_member;
     using raft_server::leader_;
     using raft_server::lock_;
     using raft_server::my_priority_;
+    using raft_server::next_leader_candidate_;
     using raft_server::out_of_log_range_;
     using raft_server::peers_;
     using raft_server::precommit_index_;
@@ -230,6 +289,7 @@ class NuRaftInternals {
     using raft_server::reset_srv_to_leave;
     using raft_server::sm_commit_paused_;
     using raft_server::srv_to_leave_;
+    using raft_server::status_check_timer_;
     using raft_server::steps_to_down_;
     using raft_server::stopping_;
     using raft_server::target_priority_;

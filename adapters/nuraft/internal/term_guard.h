@@ -20,7 +20,7 @@ namespace hawser {
 // and follows the hints of conflicts.h. NuRaft would count an old acknowledgement for the entries
 // that have its indexes now. Even as a follower, it would add a configuration to its log for a
 // joining or leaving server, and then skip its leader's entry at that index.
-// Also lets a leader commit only up to an entry of its own term.
+// Also lets a leader commit only up to an entry of its own term, and lets only voters lead.
 //
 // Each raft_server has one instance from listen to shutdown. Open requests keep neither alive.
 //
@@ -50,14 +50,17 @@ class NuRaftTermGuard {
       }
       // No other thread may change the term or send an append until NuRaft has the result.
       NuRaftInternals raft(server.get());
+      // It can have been elected before it applied the configuration.
+      if (raft.IsLearner() && Leads(*server)) raft.StepDown();
       if (Counts(*server, raft, sent, /*failed=*/response == nullptr)) {
         if (response != nullptr) FollowHint(*server, &raft, sent, response.get());
         if (EndsInEarlierTerm(*server, raft, sent, response)) {
           return ContinueWithoutCommit(&raft, when_done, response);
         }
-        if (!OnlyAcknowledges(response)) return when_done(response, error);
-        const Occasion occasion(server.get(), Occasion::kAcknowledgement);
-        return when_done(response, error);
+        if (response == nullptr || sent.type != ::nuraft::append_entries_request) {
+          return when_done(response, error);
+        }
+        return CountAppend(server.get(), &raft, when_done, response);
       }
       // NuRaft would keep the cursor of the snapshot open until the server leads again. The cursor
       // stays open if its receiver is still joining.
@@ -114,6 +117,21 @@ class NuRaftTermGuard {
     when_done(ping, no_error);
     // A follower with a negative hint takes no entries now, and gets only heartbeats.
     if (response->get_next_batch_size_hint_in_bytes() >= 0) raft->SendAppend(response->get_src());
+  }
+
+  // Passes the `response` to an append to NuRaft. A leader that thereby commits its change to a
+  // learner steps down before NuRaft applies it: it would still count itself, in a smaller quorum.
+  static void CountAppend(::nuraft::raft_server* server, NuRaftInternals* raft,
+                          const ::nuraft::rpc_handler& when_done, Response& response) {
+    raft->TransferOnlyToVoter();
+    raft->YieldOnlyToVoter();
+    const uint64_t committed = server->get_target_committed_log_idx();
+    std::optional<Occasion> occasion;
+    if (OnlyAcknowledges(response)) occasion.emplace(server, Occasion::kAcknowledgement);
+    Error no_error;
+    when_done(response, no_error);
+    occasion.reset();
+    if (Leads(*server) && raft->IsDemotedAfter(committed)) raft->StepDown();
   }
 
   // Returns a response that has only the term and the servers of `response`.

@@ -23,18 +23,22 @@ constexpr int kBatch = 10;
 struct Access : nuraft::raft_server {
   using raft_server::become_leader;
   using raft_server::config_changing_;
+  using raft_server::im_learner_;
   using raft_server::initiate_vote;
   using raft_server::peers_;
   using raft_server::request_prevote;
+  using raft_server::sm_commit_paused_;
+  using raft_server::status_check_timer_;
   using raft_server::update_term;
+  using raft_server::write_paused_;
 };
 
-// Server 1 has the transport of the parameter. Server 2 runs on demand, and server 3 never.
+// Server 1 has the transport of the parameter. Servers 2 and 3 run on demand.
 // No timer fires, and no result reaches server 1 while a test holds its lock.
 class NuRaftTermGuardTest : public testing::TestWithParam<Kind> {
  protected:
   void SetUp() override {
-    for (Server* const server : {&first_, &second_}) {
+    for (Server* const server : {&first_, &second_, &third_}) {
       server->params.with_election_timeout_lower(kNeverMs);
       server->params.with_election_timeout_upper(2 * kNeverMs);
       server->params.heart_beat_interval_ = kNeverMs / 10;
@@ -73,6 +77,32 @@ class NuRaftTermGuardTest : public testing::TestWithParam<Kind> {
     Lead();
     ASSERT_TRUE(Until([&] { return second_.raft()->get_committed_log_idx() == 1; }));
     ASSERT_TRUE(BecomesFree(2));
+  }
+
+  // Makes server 1 lead all servers. Server 2 is a learner with the highest priority.
+  void LeadWithLearner() {
+    ASSERT_NO_FATAL_FAILURE(StartSecond());
+    const bool has_hawser = GetParam() == Kind::kFinished;
+    ASSERT_EQ(absl::OkStatus(), third_.Start(has_hawser ? Kind::kFinished : Kind::kAsio));
+    ASSERT_TRUE(Until([&] { return !has_hawser || first_.HawserPeers() == 2; }));
+    Lead();
+    for (Server* const server : {&first_, &second_, &third_}) {
+      ASSERT_TRUE(Until([&] { return server->raft()->get_committed_log_idx() == 1; }));
+    }
+    ASSERT_TRUE(BecomesFree(2) && BecomesFree(3));
+    const NuRaftInternals locked(&raft());
+    raft().get_srv_config(2)->set_learner(true);
+    raft().get_srv_config(2)->set_priority(100);
+  }
+  // Makes NuRaft look for a server with a higher priority at the next response.
+  void CheckPriorities() {
+    nuraft::raft_params params = raft().get_current_params();
+    params.leadership_transfer_min_wait_time_ = 1;
+    raft().update_params(params);
+    (raft().*&Access::status_check_timer_).set_duration_ms(500);
+    ASSERT_TRUE(Until([&] { return (raft().*&Access::status_check_timer_).timeout(); }));
+    NuRaftInternals(&raft()).SendAppend(3);
+    ASSERT_TRUE(BecomesFree(3));
   }
 
   // Makes server 1 lead with three batches of an earlier term, which server 2 lacks.
@@ -133,6 +163,7 @@ class NuRaftTermGuardTest : public testing::TestWithParam<Kind> {
   std::atomic<bool> pauses_{true};
   Server first_{1};
   Server second_{2};
+  Server third_{3};
 };
 
 TEST_P(NuRaftTermGuardTest, LeaderRemovesAServerAfterItsError) {
@@ -262,6 +293,52 @@ TEST_P(NuRaftTermGuardTest, LeaderOffersItsLeadershipToNoLearner) {
   ASSERT_TRUE(Until([&] { return !raft().is_leader(); }));
   ASSERT_TRUE(BecomesFree(2));
   EXPECT_EQ(1u, second_.raft()->get_term());
+}
+
+TEST_P(NuRaftTermGuardTest, VoterSucceedsInPlaceOfALearner) {
+  ASSERT_NO_FATAL_FAILURE(LeadWithLearner());
+  raft().yield_leadership();
+  EXPECT_TRUE(Until([&] { return third_.raft()->is_leader(); }));
+}
+
+TEST_P(NuRaftTermGuardTest, PriorityOfALearnerEndsNoLeadership) {
+  ASSERT_NO_FATAL_FAILURE(LeadWithLearner());
+  ASSERT_NO_FATAL_FAILURE(CheckPriorities());
+  const NuRaftInternals locked(&raft());
+  EXPECT_TRUE(raft().is_leader());
+  EXPECT_FALSE(raft().*&Access::write_paused_);
+}
+
+TEST_P(NuRaftTermGuardTest, VoterWithAHigherPriorityTakesOverDespiteALearner) {
+  ASSERT_NO_FATAL_FAILURE(LeadWithLearner());
+  {
+    const NuRaftInternals locked(&raft());
+    raft().get_srv_config(3)->set_priority(99);
+  }
+  ASSERT_NO_FATAL_FAILURE(CheckPriorities());
+  EXPECT_TRUE(Until([&] { return third_.raft()->is_leader(); }));
+}
+
+TEST_P(NuRaftTermGuardTest, LeaderStepsDownBeforeItAppliesItsChangeToALearner) {
+  ASSERT_NO_FATAL_FAILURE(LeadSecond());
+  ASSERT_TRUE(Until([&] { return raft().get_committed_log_idx() == 1; }));
+  (raft().*&Access::sm_commit_paused_).store(true);
+  ASSERT_EQ(nuraft::OK, raft().flip_learner_flag(1, true)->get_result_code());
+  EXPECT_TRUE(Until([&] { return !raft().is_leader(); }));
+  raft().resume_state_machine_execution();
+  EXPECT_TRUE(Until([&] { return raft().get_srv_config(1)->is_learner(); }));
+}
+
+TEST_P(NuRaftTermGuardTest, LeaderThatIsALearnerCountsNoAcknowledgement) {
+  ASSERT_NO_FATAL_FAILURE(StartSecond());
+  {
+    const NuRaftInternals locked(&raft());
+    Lead();
+    raft().*& Access::im_learner_ = true;
+  }
+  ASSERT_TRUE(BecomesFree(2));
+  EXPECT_FALSE(raft().is_leader());
+  EXPECT_EQ(0u, raft().get_target_committed_log_idx());
 }
 
 TEST_P(NuRaftTermGuardTest, LearnerThatIsOfferedTheLeadershipGetsNoVote) {
