@@ -4,6 +4,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <atomic>
 #include <csignal>
 #include <cstdlib>
@@ -14,8 +15,11 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 #include "adapters/libraft/libraft.h"
+#include "bench/replication/member_process.h"
 #include "bench/replication/replica_follower.h"
 #include "bench/support/network.h"
 
@@ -238,13 +242,27 @@ class LibraftLeader : public LeaderSide {
   LibraftNode node_;
 };
 
+// Returns the IP address of the leader: that of the other end of the control channel, or the
+// member's own if both run on this machine.
+std::string LeaderHost(const Setup& setup) {
+  sockaddr_in peer{};
+  socklen_t size = sizeof(peer);
+  getpeername(kMemberControlFd, reinterpret_cast<sockaddr*>(&peer), &size);
+  if (peer.sin_family != AF_INET) return setup.host();
+  char host[INET_ADDRSTRLEN] = {};
+  uv_ip4_name(&peer, host, sizeof(host));
+  return host;
+}
+
 // A LibraftFollower responds over a connection to the address that the leader's messages contain.
+// It ignores messages that name another host.
 //
 // Threads: the member's thread.
 class LibraftFollower : public FollowerSide {
  public:
   LibraftFollower(const Setup& setup, FailFn fail)
       : fail_(fail),
+        leader_host_(LeaderHost(setup)),
         follower_(setup.workload()),
         node_(setup.node(), setup.host(), setup.workload().spin(), std::move(fail),
               [this](const raft_message& message) { OnAppend(message); }) {}
@@ -262,7 +280,13 @@ class LibraftFollower : public FollowerSide {
   }
 
  private:
+  bool IsAtLeader(absl::string_view address) const {
+    return absl::ConsumePrefix(&address, leader_host_) && absl::ConsumePrefix(&address, ":") &&
+           std::all_of(address.begin(), address.end(), absl::ascii_isdigit);
+  }
+
   void OnAppend(const raft_message& message) {
+    if (!IsAtLeader(message.server_address)) return;
     const raft_append_entries& append = message.append_entries;
     if (append.n_entries > 0 && !Store(append)) return;
     if (!follower_.syncs()) return Respond(message.server_address, follower_.last_index());
@@ -310,6 +334,7 @@ class LibraftFollower : public FollowerSide {
   }
 
   const FailFn fail_;
+  const std::string leader_host_;
   ReplicaFollower follower_;
   std::string leader_address_;
   // The indexes of the responses that wait for the disk.
