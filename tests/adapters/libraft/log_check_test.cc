@@ -2,10 +2,15 @@
 
 #include "adapters/libraft/log_check.h"
 
+#include <sys/syscall.h>
+#include <unistd.h>
+
 #include <atomic>
+#include <cerrno>
 #include <chrono>
 #include <filesystem>
 #include <fstream>
+#include <functional>
 #include <iterator>
 #include <map>
 #include <string>
@@ -22,6 +27,14 @@
 #include "tests/support/test_directory.h"
 
 namespace hawser::libraft {
+
+// Replaces fsync on this thread while it is set.
+thread_local std::function<int(int fd)> fsync_hook;
+
+extern "C" int fsync(int fd) {
+  return fsync_hook ? fsync_hook(fd) : static_cast<int>(syscall(SYS_fsync, fd));
+}
+
 namespace {
 
 namespace fs = std::filesystem;
@@ -255,6 +268,22 @@ TEST_F(DirectoryCheckTest, SegmentsBeforeAnInstalledSnapshotAreAccepted) {
   Closed(51, 60);
   Open(2);
   EXPECT_FALSE(IsRefused());
+}
+
+TEST_F(DirectoryCheckTest, SettingAsideSucceedsOnlyAfterASyncOfTheDirectory) {
+  Closed(1, 10);
+  Snapshot(50);
+  int syncs = 0;
+  fsync_hook = [&](int fd) {
+    EXPECT_TRUE(fs::equivalent("/proc/self/fd/" + std::to_string(fd), directory_.Path("")));
+    EXPECT_EQ(ClosedRanges(), Ranges());
+    errno = EIO;
+    return ++syncs == 1 ? -1 : 0;
+  };
+  EXPECT_FALSE(SetAsideBefore(51).ok());
+  EXPECT_TRUE(SetAsideBefore(51).ok());
+  fsync_hook = nullptr;
+  EXPECT_EQ(syncs, 2);
 }
 
 TEST_F(DirectoryCheckTest, IncompleteSnapshotIsIgnored) {
