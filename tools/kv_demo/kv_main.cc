@@ -1,11 +1,13 @@
 // A replicated key-value store on libraft and Hawser, and its client. See docs/tutorial.md.
 
+#include <algorithm>
 #include <cstdio>
 #include <cstdlib>
 #include <string>
 #include <vector>
 
 #include "absl/flags/flag.h"
+#include "absl/flags/reflection.h"
 #include "absl/flags/usage.h"
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
@@ -171,6 +173,7 @@ int ShowStatus(const std::vector<std::string>& addresses) {
 int Request(const std::vector<std::string>& addresses, const std::vector<std::string>& words) {
   const bool is_put = words[0] == "put";
   if (is_put && words.size() > 3) return Fail("put takes one value; enclose it in quotes");
+  if (words[0] == "get" && words.size() > 2) return Fail("get takes one key");
   for (size_t i = 0; i < words.size(); ++i) {
     if (absl::StrContains(words[i], '\n')) return Fail("an argument must not have a line break");
     const bool is_value = is_put && i == 2;
@@ -182,6 +185,31 @@ int Request(const std::vector<std::string>& addresses, const std::vector<std::st
   // "failed:" begins the response to a request that the server does not understand.
   if (absl::StartsWith(*response, "failed:")) return Fail(*response);
   return Print(absl::StartsWith(*response, "value ") ? *response : Printable(*response));
+}
+
+// True if `word` is a flag whose value is the next word.
+bool AwaitsValue(absl::string_view word) {
+  const size_t dashes = absl::StartsWith(word, "--") ? 2 : 1;
+  const absl::CommandLineFlag* const flag = absl::FindCommandLineFlag(word.substr(dashes));
+  return flag != nullptr && !flag->IsOfType<bool>();
+}
+
+// Sets the flags, and returns the command and its arguments. A key or a value is never a flag.
+std::vector<std::string> ParseCommand(std::vector<std::string> words) {
+  size_t command = 1;
+  while (command < words.size() && absl::StartsWith(words[command], "-")) {
+    command += AwaitsValue(words[command]) ? 2 : 1;
+  }
+  std::vector<std::string> request;
+  if (command < words.size() && (words[command] == "put" || words[command] == "get")) {
+    const auto first = words.begin() + static_cast<ptrdiff_t>(command);
+    const auto end = first + std::min<ptrdiff_t>(*first == "put" ? 3 : 2, words.end() - first);
+    request.assign(first, end);
+    words.erase(first, end);
+  }
+  const std::vector<std::string> rest = ParseFlags(words, /*exit_code=*/1);
+  request.insert(request.end(), rest.begin(), rest.end());
+  return request;
 }
 
 int Main(const std::vector<std::string>& words) {
@@ -203,5 +231,5 @@ int Main(const std::vector<std::string>& words) {
 int main(int argc, char** argv) {
   hawser::SetHelpAndVersion("hawser-kv", __FILE__);
   absl::SetProgramUsageMessage(hawser::kv::kUsage);
-  return hawser::kv::Main(hawser::ParseFlags({argv, argv + argc}, /*exit_code=*/1));
+  return hawser::kv::Main(hawser::kv::ParseCommand({argv, argv + argc}));
 }

@@ -116,6 +116,16 @@ class KvFailoverTest(unittest.TestCase):
         self.assertEqual(cluster.client("put", "a\tb", value)[0], 0)
         self.assertEqual(cluster.client("get", "a\tb"), (0, f"value {value}"))
 
+    def test_key_and_value_are_never_flags(self):
+        cluster, _, _ = self.start()
+        for word in ("--help", "--version", "-5", "--", "--only_check_args", "--flagfile=none"):
+            self.assertEqual(cluster.client("put", word, word)[0], 0, word)
+            self.assertEqual(cluster.client("get", word), (0, f"value {word}"))
+        for words in (["get", "first", "--patience_seconds", "30"],
+                      ["--directory", "put", "--grpc_only", "get", "first"]):
+            self.assertEqual(cluster.client(*words), (0, "value 1"), words)
+        self.assertEqual(cluster.client("get", "--grpc_only", "first")[0], 1)
+
     def test_client_prints_no_control_character_of_a_status(self):
         address = self.serve(lambda _, connection: connection.sendall(b"a\x1b[2J\xc2\x9b\n b\n"))
         output = subprocess.check_output([KV, f"--servers=1=-/{address}", "status"], timeout=60)
