@@ -5,7 +5,6 @@
 
 #include <algorithm>
 
-#include "hawser/adapters/c/hawser.h"  // For the version.
 #include "tests/situations/nuraft/storage.h"
 
 namespace hawser::situations {
@@ -18,7 +17,7 @@ class Machine final : public nuraft::state_machine {
       : log_(log),
         directory_(command_line.directory),
         is_measured_(command_line.is_measured()),
-        adapter_guards_commits_(command_line.over_hawser && HAWSER_VERSION_NUMBER >= 400) {
+        adapter_guards_commits_(command_line.over_hawser) {
     Restore(directory_ / "snapshot");
     // NuRaft compacts the log before it applies a snapshot, and the process was killed in between.
     if (log_->start_index() > committed_ + 1) Restore(directory_ / "arrived");
@@ -47,8 +46,8 @@ class Machine final : public nuraft::state_machine {
   }
   ulong last_commit_index() override { return committed_; }
 
-  // Keeps the stock transport and Hawser 0.3.5 from committing an entry of an earlier term, which a
-  // later leader can still replace. Over this Hawser, changes nothing.
+  // Keeps the stock transport from committing an entry of an earlier term, which a later leader can
+  // still replace. Over Hawser, changes nothing.
   uint64_t adjust_commit_index(const adjust_commit_index_params& indexes) override {
     if (adapter_guards_commits_) return indexes.expected_commit_index_;
     const ulong own_term = log_->term_at(log_->next_slot() - 1);
