@@ -9,24 +9,23 @@
 //! - Types such as `IpAddr` have their human-readable form, which serde expects in flattened fields and tagged enums.
 //!
 //! Only decoding shows what a value needs. For example, a field with `deserialize_with` often reads nil as
-//! `Some(None)`, and would fail at a mark. So the sender decodes each value that has doubtful parts, and compares
-//! the counts of those parts. Other values are written once, and not decoded.
+//! `Some(None)`, and would fail at a mark. So the sender decodes each value that has doubtful parts, and takes the
+//! form in which fewer of them change. A part that still changes is an error, unless the type does not read its
+//! field. Other values are written once, and not decoded.
 
 mod census;
 mod reader;
 #[cfg(test)]
 mod tests;
+mod trial;
 mod writer;
 
 use crate::logging::{warn, Occurrences};
-use census::Census;
 use reader::Reader;
-use serde::de::{DeserializeOwned, IgnoredAny};
-use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use serde::de::DeserializeOwned;
+use serde::Serialize;
 use std::io;
 use std::panic::{catch_unwind, AssertUnwindSafe};
-use writer::Form;
 
 /// The largest encoding. rmp_serde would cut a greater length to 32 bits.
 const ENCODED_BYTES_MAX: usize = u32::MAX as usize;
@@ -40,47 +39,16 @@ impl<T: Serialize + DeserializeOwned> Value for T {}
 /// Appends a value to `bytes`. Returns false if they would exceed `bytes_max`.
 fn write_within<T: Value>(bytes: &mut Vec<u8>, value: &T, bytes_max: usize) -> io::Result<bool> {
     let (start, bytes_max) = (bytes.len(), bytes_max.min(ENCODED_BYTES_MAX));
-    let Some(sent) = writer::write(bytes, value, bytes_max, Form::Plain).map_err(refuse)? else {
+    let Some(has_doubts) = writer::write_plain(bytes, value, bytes_max).map_err(refuse)? else {
         return Ok(false);
     };
-    let arrived = || census_of(&decode_first::<T>(&bytes[start..]).ok()?, Form::Plain);
-    if sent.is_empty() || arrived().as_ref() == Some(&sent) {
-        return Ok(true);
-    }
-    bytes.truncate(start);
-    write_exact(bytes, value, bytes_max)
-}
-
-/// Appends the exact form like [`write_within`]. Each round marks the sites that have lost a `Some` in the last one.
-#[cold]
-fn write_exact<T: Value>(bytes: &mut Vec<u8>, value: &T, bytes_max: usize) -> io::Result<bool> {
-    bytes.push(EXACT);
-    let (start, mut marked) = (bytes.len(), BTreeSet::new());
-    loop {
-        let form = Form::Exact(&marked);
-        let Some(sent) = writer::write(bytes, value, bytes_max, form).map_err(refuse)? else {
-            return Ok(false);
-        };
-        let mut reader = Reader::new(&bytes[start..]);
-        let decoded = guarded(|| T::deserialize(&mut reader));
-        let arrived = decoded.as_ref().ok().and_then(|decoded| census_of(decoded, form)).unwrap_or_default();
-        let lost = BTreeSet::from_iter(sent.lost_in(&arrived));
-        if lost.is_subset(&marked) {
-            decoded.map_err(refuse)?;
-            // A field with `skip_deserializing` is lost on purpose.
-            if arrived != sent && !reader.has_ignored {
-                return Err(refuse("its Deserialize returns a different value"));
-            }
-            return Ok(true);
+    if has_doubts {
+        if let Some(exact) = trial::better_form(value, &bytes[start..]).map_err(refuse)? {
+            bytes.truncate(start);
+            bytes.extend_from_slice(&exact);
         }
-        marked.extend(lost);
-        bytes.truncate(start);
     }
-}
-
-/// Returns None if the value cannot be encoded.
-fn census_of(value: &impl Serialize, form: Form) -> Option<Census> {
-    writer::write(&mut Vec::new(), value, ENCODED_BYTES_MAX, form).ok()?
+    Ok(bytes.len() <= bytes_max)
 }
 
 /// Returns the error for a value that cannot be sent. Also logs it, because replication stops before such an entry.
@@ -124,8 +92,8 @@ pub(crate) fn decode_first<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
 /// Takes a value from the beginning of `bytes`.
 pub(crate) fn read<T: DeserializeOwned>(bytes: &mut &[u8]) -> io::Result<T> {
     // rmp_serde either lends strings to a type or reports where it has stopped, and some types must borrow.
-    let mut reader = Reader::new(bytes.strip_prefix(&[EXACT]).unwrap_or(bytes));
-    guarded(|| IgnoredAny::deserialize(&mut reader))?;
+    let mut reader = Reader::new(bytes);
+    guarded(|| reader.skip())?;
     decode_first(std::mem::replace(bytes, reader.rest))
 }
 

@@ -1,38 +1,45 @@
-//! Counts the parts of a value that plain MessagePack can lose.
+//! Lists the parts of a value that MessagePack or serde can misread.
 
-use std::cell::Cell;
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-/// Where a `Some` is: the name of the innermost field, and the type of its content.
-pub(super) type Site = (&'static str, &'static str);
-
-/// The counts do not depend on the order of a hash table, which changes when it is decoded.
-#[derive(Default, PartialEq)]
-pub(super) struct Census {
-    /// Counts each `Some` whose content is written as nil, like `None`.
-    somes: BTreeMap<Site, usize>,
-    /// Counts unit structs, numbers of 128 bits, and values that ask whether the format is human-readable.
-    /// serde can misread these inside a flattened field, or an untagged or internally tagged enum.
-    others: Cell<usize>,
+/// A named field of a type.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Field {
+    pub(super) name: Cow<'static, str>,
+    /// Empty in a struct, and wherever serde writes a variant like one.
+    pub(super) variant: &'static str,
+    pub(super) owner: &'static str,
 }
 
-impl Census {
-    pub(super) fn add_some(&mut self, site: Site) {
-        *self.somes.entry(site).or_default() += 1;
-    }
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Doubt {
+    /// A `Some` whose content is written as nil, like `None`.
+    SomeOfNil,
+    /// A unit struct, a number of 128 bits, or a value that asks whether the format is human-readable.
+    /// serde can misread these inside a flattened field, or an untagged or internally tagged enum.
+    Buffered,
+    /// The human-readable form of a value, which can say more than the binary one.
+    Text(String),
+}
 
-    pub(super) fn add_other(&self) {
-        self.others.set(self.others.get() + 1);
-    }
+/// A doubtful part. It has no index, because the order of a hash table changes when it is decoded.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Part {
+    pub(super) doubt: Doubt,
+    /// The fields that contain the part, the outermost first.
+    pub(super) path: Vec<Field>,
+    pub(super) type_name: &'static str,
+}
 
-    #[inline]
-    pub(super) fn is_empty(&self) -> bool {
-        self.somes.is_empty() && self.others.get() == 0
+/// Returns the parts that one list has more often than the other.
+pub(super) fn differences(sent: &[Part], arrived: &[Part]) -> Vec<Part> {
+    if sent == arrived {
+        return Vec::new();
     }
-
-    /// Returns the sites for which `arrived` has a lower count.
-    pub(super) fn lost_in<'a>(&'a self, arrived: &'a Census) -> impl Iterator<Item = Site> + 'a {
-        let is_lost = |(site, count): &(&Site, &usize)| arrived.somes.get(*site) < Some(*count);
-        self.somes.iter().filter(is_lost).map(|(site, _)| *site)
-    }
+    let mut balances = BTreeMap::<&Part, isize>::new();
+    sent.iter().for_each(|part| *balances.entry(part).or_default() += 1);
+    arrived.iter().for_each(|part| *balances.entry(part).or_default() -= 1);
+    let repeated = |(part, balance): (_, isize)| std::iter::repeat_n(part, balance.unsigned_abs());
+    balances.into_iter().flat_map(repeated).cloned().collect()
 }

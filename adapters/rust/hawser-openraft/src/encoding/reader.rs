@@ -16,18 +16,42 @@ const DEPTH_MAX: usize = 1023;
 pub(super) struct Reader<'de> {
     /// The bytes that were not read yet.
     pub(super) rest: &'de [u8],
-    /// True if the type has ignored a field.
-    pub(super) has_ignored: bool,
     depth: usize,
 }
 
 impl<'de> Reader<'de> {
     pub(super) fn new(bytes: &'de [u8]) -> Self {
-        Reader { rest: bytes, has_ignored: false, depth: 0 }
+        Reader { rest: bytes, depth: 0 }
     }
 
     fn peek(&self) -> Result<Marker> {
         Ok(read_marker(&mut &*self.rest)?)
+    }
+
+    /// Passes over one value of either form.
+    pub(super) fn skip(&mut self) -> Result<()> {
+        let mut values: u64 = 1;
+        while values > 0 {
+            // A `Vec<u8>` consists of such numbers. A branch on their length would often be mispredicted.
+            while let (1.., [first @ (..=0x7f | 0xcc), _, ..]) = (values, self.rest) {
+                self.rest = &self.rest[1 + usize::from(first >> 7)..];
+                values -= 1;
+            }
+            if values > 0 {
+                values = (values - 1).saturating_add(self.skip_header()?);
+            }
+        }
+        Ok(())
+    }
+
+    /// Passes over a value up to the first one that it contains, and returns how many it contains.
+    fn skip_header(&mut self) -> Result<u64> {
+        Ok(match self.peek()? {
+            Marker::Reserved => self.take_leaf().map(|_| 1)?,
+            marker if is_array(marker) => read_array_len(&mut self.rest)?.into(),
+            marker if is_map(marker) => 2 * u64::from(read_map_len(&mut self.rest)?),
+            _ => self.take_leaf().map(|_| 0)?,
+        })
     }
 
     /// Takes a value that contains no other one, and returns its deserializer.
@@ -150,11 +174,6 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
         self.elements(length, |elements| visitor.visit_enum(MapAccessDeserializer::new(elements)))
     }
 
-    fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
-        self.has_ignored = true;
-        self.deserialize_any(visitor)
-    }
-
     deserialize_with_hint! {
         deserialize_i128()
         deserialize_u128()
@@ -165,7 +184,7 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
 
     serde::forward_to_deserialize_any! {
         bool i8 i16 i32 i64 u8 u16 u32 u64 f32 f64 char str string bytes byte_buf
-        unit unit_struct map struct identifier
+        unit unit_struct map struct identifier ignored_any
     }
 }
 

@@ -7,7 +7,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{json, Value as Json};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fmt::Debug;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 fn sent_as<T: DeserializeOwned>(value: impl Value) -> std::io::Result<T> {
     decode(&encode(&value)?)
@@ -181,6 +182,102 @@ fn skipped_fields_do_not_stop_a_value() {
     assert_eq!(sent_as::<Skips>(sent).unwrap(), Skips { value: Some(()), ..Skips::default() });
 }
 
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(bound(deserialize = "T: Default"))]
+struct Unread<T> {
+    #[serde(skip_deserializing)]
+    value: T,
+}
+
+#[track_caller]
+fn expect_old_bytes(value: impl Value) {
+    assert_eq!(encode(&value).unwrap(), rmp_serde::to_vec_named(&value).unwrap());
+}
+
+#[track_caller]
+fn expect_refused(value: impl Value) {
+    let error = encode(&value).unwrap_err().to_string();
+    assert!(error.contains("would arrive changed"), "{error}");
+}
+
+const LOCALHOST: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
+
+#[test]
+fn unread_field_keeps_its_bytes_in_each_container() {
+    #[derive(Serialize, Deserialize)]
+    struct Sparse {
+        #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+        origin: Option<IpAddr>,
+    }
+    #[derive(Serialize, Deserialize)]
+    struct Open {
+        #[serde(flatten)]
+        unread: Unread<Option<IpAddr>>,
+        other: Option<IpAddr>,
+    }
+    in_each_container!(expect_old_bytes, Unread { value: Some(LOCALHOST) });
+    in_each_container!(expect_old_bytes, Unread { value: (Some(()), vec![Field { value: 1_u128 }]) });
+    in_each_container!(expect_old_bytes, Sparse { origin: Some(LOCALHOST) });
+    expect_old_bytes(Open { unread: Unread { value: Some(LOCALHOST) }, other: Some(LOCALHOST) });
+}
+
+#[test]
+fn unread_field_excuses_no_other() {
+    #[derive(Serialize, Deserialize)]
+    #[serde(tag = "type")]
+    struct WithTag<T> {
+        value: T,
+    }
+    fn expect_refused_beside_unread(value: impl Value) {
+        let value = WithTag { value };
+        assert!(encode(&value).is_err());
+        expect_refused((Unread { value: Some(LOCALHOST) }, value));
+    }
+    expect_refused_beside_unread(Untagged::<_, String>::First(1_u128));
+    expect_refused_beside_unread(Untagged::<String, _>::Second(LOCALHOST));
+    expect_refused_beside_unread(Untagged::<(), _>::Second(Unit));
+}
+
+#[test]
+fn variant_that_lacks_a_field_does_not_count_as_skipping_it() {
+    expect_refused(Untagged::<_, Patch<u8>>::First(Field { value: 1_u128 }));
+}
+
+#[test]
+fn opposite_misreads_do_not_cancel_out() {
+    let address = Untagged::<String, _>::Second(LOCALHOST);
+    expect_refused((address, Untagged::<IpAddr, _>::Second("10.0.0.2".to_string())));
+}
+
+#[test]
+fn address_keeps_its_scope() {
+    expect_exact("[fe80::1%2]:80".parse::<SocketAddr>().unwrap());
+    expect_plain("[fe80::1]:80".parse::<SocketAddr>().unwrap());
+}
+
+#[test]
+fn text_that_differs_each_time_keeps_plain_form() {
+    #[derive(Deserialize)]
+    struct Sealed(#[allow(dead_code)] String);
+    impl Serialize for Sealed {
+        fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+            static NONCE: AtomicU64 = AtomicU64::new(1);
+            let nonce = if to.is_human_readable() { NONCE.fetch_add(1, Ordering::Relaxed) } else { 0 };
+            to.collect_str(&nonce)
+        }
+    }
+    expect_old_bytes(Sealed(String::new()));
+}
+
+#[test]
+fn fields_of_the_same_name_get_their_own_marks() {
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    struct Bare {
+        change: Option<Option<u8>>,
+    }
+    expect_exact((Patch { change: Some(None::<u8>) }, Bare { change: Some(None) }));
+}
+
 #[test]
 fn added_field_shifts_no_other() {
     #[derive(Debug, PartialEq, Serialize, Deserialize)]
@@ -217,9 +314,11 @@ fn cut_or_deep_input_is_an_error() {
     let bytes = encode(&(Some(()), "text".to_string(), u64::MAX, External::Newtype(0.5))).unwrap();
     for length in 0..bytes.len() {
         assert!(decode_first::<Json>(&bytes[..length]).is_err(), "{length}");
+        assert!(read::<Json>(&mut &bytes[..length]).is_err(), "{length}");
     }
     // A debug build needs more than the stack of a test for the allowed depth.
-    let decode = || [0xc1, 0x91].map(|marker| decode::<Json>(&[marker; 100_000]).unwrap_err().to_string());
+    let nested = |marker| [vec![marker; 100_000], vec![0]].concat();
+    let decode = move || [0xc1, 0x91].map(|marker| decode::<Json>(&nested(marker)).unwrap_err().to_string());
     let errors = std::thread::Builder::new().stack_size(16 << 20).spawn(decode).unwrap().join().unwrap();
     assert!(errors.iter().all(|error| error.contains("depth limit")), "{errors:?}");
 }

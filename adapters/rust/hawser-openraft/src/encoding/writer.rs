@@ -1,37 +1,70 @@
 //! Writes both forms of the encoding. The plain form has the bytes of `rmp_serde::to_vec_named`.
 
-use super::census::{Census, Site};
+use super::census::{Doubt, Field, Part};
+use super::{ENCODED_BYTES_MAX, EXACT};
 use rmp::encode::{write_array_len, write_map_len, write_str};
 use rmp::Marker;
 use rmp_serde::encode::Error;
 use rmp_serde::MSGPACK_EXT_STRUCT_NAME;
 use serde::ser::{self, Error as _, Serialize, Serializer};
+use std::any::type_name;
+use std::borrow::Cow;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::io::{self, Write};
 
 type Result<T = ()> = std::result::Result<T, Error>;
 
-#[derive(Clone, Copy)]
-pub(super) enum Form<'a> {
-    Plain,
-    /// Has the sites at which a `Some` of nil gets a mark.
-    Exact(&'a BTreeSet<Site>),
-}
+/// An extension of MessagePack, which no ordinary type accepts.
+const NONSENSE: [u8; 3] = [0xd4, 0x7f, 0];
 
-/// Appends a value to `bytes`, and returns its census. Returns None if they would exceed `bytes_max`.
-pub(super) fn write(
+/// Appends the plain form to `bytes`, and returns whether the value has doubtful parts. Returns None if they
+/// would exceed `bytes_max`.
+pub(super) fn write_plain(
     bytes: &mut Vec<u8>,
     value: &impl Serialize,
     bytes_max: usize,
-    form: Form,
-) -> Result<Option<Census>> {
-    let output = Limited { bytes, bytes_max, exceeded: false };
-    let mut writer = Writer { output, form, field: "", census: Census::default() };
-    let result = value.serialize(&mut writer);
+) -> Result<Option<bool>> {
+    let mut writer = Writer::new(bytes, bytes_max, None);
+    let result = writer.write(value);
     if writer.output.exceeded || writer.output.bytes.len() > bytes_max {
         return Ok(None);
     }
-    result.map(|()| Some(writer.census))
+    result.map(|()| Some(writer.has_doubts.get()))
+}
+
+/// The exact form of a value.
+pub(super) struct Exact {
+    pub(super) bytes: Vec<u8>,
+    pub(super) parts: Vec<Part>,
+    /// True if the value has the field that was to be spoiled.
+    pub(super) has_field: bool,
+}
+
+/// Writes the exact form, with a mark at each `Some` in `marked`, and with nonsense in the field `spoiled`.
+pub(super) fn write_exact(
+    value: &impl Serialize,
+    marked: &BTreeSet<Part>,
+    spoiled: Option<&Field>,
+) -> io::Result<Exact> {
+    let mut bytes = Vec::with_capacity(256);
+    bytes.push(EXACT);
+    let (path, parts, asked_at, has_field) = Default::default();
+    let mut survey = Survey { marked, spoiled, path, parts, asked_at, has_field };
+    Writer::new(&mut bytes, ENCODED_BYTES_MAX, Some(&mut survey)).write(value).map_err(io::Error::other)?;
+    Ok(Exact { bytes, parts: survey.parts.into_inner(), has_field: survey.has_field })
+}
+
+/// The state that only the exact form needs.
+struct Survey<'a> {
+    marked: &'a BTreeSet<Part>,
+    spoiled: Option<&'a Field>,
+    /// The fields that are being written.
+    path: Vec<Field>,
+    parts: RefCell<Vec<Part>>,
+    /// The length of the output when a value has last asked whether the format is human-readable.
+    asked_at: Cell<usize>,
+    has_field: bool,
 }
 
 /// Refuses bytes beyond a limit, before they are copied.
@@ -80,15 +113,59 @@ impl Kind {
     }
 }
 
-struct Writer<'a> {
+struct Writer<'a, 's> {
     output: Limited<'a>,
-    form: Form<'a>,
-    /// The name of the innermost field that is being written.
-    field: &'static str,
-    census: Census,
+    /// None in the plain form.
+    survey: Option<&'a mut Survey<'s>>,
+    /// The type of the value that was begun last.
+    type_name: &'static str,
+    has_doubts: Cell<bool>,
 }
 
-impl<'a> Writer<'a> {
+impl<'a, 's> Writer<'a, 's> {
+    fn new(bytes: &'a mut Vec<u8>, bytes_max: usize, survey: Option<&'a mut Survey<'s>>) -> Self {
+        let output = Limited { bytes, bytes_max, exceeded: false };
+        Writer { output, survey, type_name: "", has_doubts: Cell::new(false) }
+    }
+
+    #[inline]
+    fn write<T: Serialize + ?Sized>(&mut self, value: &T) -> Result {
+        self.type_name = type_name::<T>();
+        value.serialize(self)
+    }
+
+    /// Records a doubtful part of the current value. Returns true if it gets a mark.
+    #[cold]
+    fn doubt(&self, doubt: Doubt) -> bool {
+        self.has_doubts.set(true);
+        let Some(survey) = &self.survey else { return false };
+        let part = Part { doubt, path: survey.path.clone(), type_name: self.type_name };
+        let is_marked = survey.marked.contains(&part);
+        survey.parts.borrow_mut().push(part);
+        is_marked
+    }
+
+    /// Notes that the value has `field`. Returns true if it gets nonsense.
+    fn meet(&mut self, field: &Field) -> bool {
+        let survey = self.survey.as_mut().filter(|survey| survey.spoiled == Some(field));
+        survey.map(|survey| survey.has_field = true).is_some()
+    }
+
+    /// Writes the content of a field in the exact form.
+    fn write_field<T: Serialize + ?Sized>(&mut self, field: Field, value: &T) -> Result {
+        if self.meet(&field) {
+            return self.output.write_all(&NONSENSE).map_err(Error::custom);
+        }
+        if let Some(survey) = &mut self.survey {
+            survey.path.push(field);
+        }
+        self.write(value)?;
+        if let Some(survey) = &mut self.survey {
+            survey.path.pop();
+        }
+        Ok(())
+    }
+
     /// Returns the serializer for a value that contains no other one.
     #[inline]
     fn leaf(&mut self) -> rmp_serde::Serializer<&mut Limited<'a>> {
@@ -96,11 +173,12 @@ impl<'a> Writer<'a> {
     }
 
     #[inline]
-    fn begin(&mut self, kind: Kind, declared: Option<usize>) -> Result<Compound<'_, 'a>> {
+    fn begin(&mut self, kind: Kind, declared: Option<usize>) -> Result<Compound<'_, 'a, 's>> {
         if let Some(length) = declared {
             kind.write_header(&mut self.output, length)?;
         }
-        Ok(Compound { start: self.output.bytes.len(), writer: self, kind, declared, length: 0 })
+        let (start, owner) = (self.output.bytes.len(), self.type_name);
+        Ok(Compound { writer: self, kind, start, declared, length: 0, owner, variant: "", key: None })
     }
 
     /// Begins a variant with content, which is a map from its name to that content.
@@ -108,15 +186,6 @@ impl<'a> Writer<'a> {
     fn begin_variant(&mut self, name: &str) -> Result {
         Kind::Map.write_header(&mut self.output, 1)?;
         Ok(write_str(&mut self.output, name)?)
-    }
-
-    /// Counts a `Some` whose content begins at `start` and looks like `None`, and marks it if the form says so.
-    #[cold]
-    fn keep_some(&mut self, start: usize, site: Site) {
-        self.census.add_some(site);
-        if matches!(self.form, Form::Exact(marked) if marked.contains(&site)) {
-            self.output.bytes.insert(start, Marker::Reserved.to_u8());
-        }
     }
 }
 
@@ -129,36 +198,44 @@ macro_rules! serialize_leaves {
     )*};
 }
 
-impl<'w, 'a> Serializer for &'w mut Writer<'a> {
+impl<'w, 'a, 's> Serializer for &'w mut Writer<'a, 's> {
     type Ok = ();
     type Error = Error;
-    type SerializeSeq = Compound<'w, 'a>;
-    type SerializeTuple = Compound<'w, 'a>;
-    type SerializeTupleStruct = Compound<'w, 'a>;
-    type SerializeTupleVariant = Compound<'w, 'a>;
-    type SerializeMap = Compound<'w, 'a>;
-    type SerializeStruct = Compound<'w, 'a>;
-    type SerializeStructVariant = Compound<'w, 'a>;
+    type SerializeSeq = Compound<'w, 'a, 's>;
+    type SerializeTuple = Compound<'w, 'a, 's>;
+    type SerializeTupleStruct = Compound<'w, 'a, 's>;
+    type SerializeTupleVariant = Compound<'w, 'a, 's>;
+    type SerializeMap = Compound<'w, 'a, 's>;
+    type SerializeStruct = Compound<'w, 'a, 's>;
+    type SerializeStructVariant = Compound<'w, 'a, 's>;
 
     serialize_leaves! {
         serialize_i8(i8) serialize_i16(i16) serialize_i32(i32) serialize_i64(i64)
         serialize_u8(u8) serialize_u16(u16) serialize_u32(u32) serialize_u64(u64)
         serialize_f32(f32) serialize_f64(f64) serialize_bool(bool)
-        serialize_char(char) serialize_str(&str) serialize_bytes(&[u8])
+        serialize_char(char) serialize_bytes(&[u8])
     }
 
     fn is_human_readable(&self) -> bool {
-        self.census.add_other();
-        matches!(self.form, Form::Exact(_))
+        self.doubt(Doubt::Buffered);
+        self.survey.as_ref().inspect(|survey| survey.asked_at.set(self.output.bytes.len())).is_some()
+    }
+
+    #[inline]
+    fn serialize_str(self, value: &str) -> Result {
+        if self.survey.as_ref().is_some_and(|survey| survey.asked_at.get() == self.output.bytes.len()) {
+            self.doubt(Doubt::Text(value.into()));
+        }
+        self.leaf().serialize_str(value)
     }
 
     fn serialize_i128(self, value: i128) -> Result {
-        self.census.add_other();
+        self.doubt(Doubt::Buffered);
         self.leaf().serialize_i128(value)
     }
 
     fn serialize_u128(self, value: u128) -> Result {
-        self.census.add_other();
+        self.doubt(Doubt::Buffered);
         self.leaf().serialize_u128(value)
     }
 
@@ -169,10 +246,13 @@ impl<'w, 'a> Serializer for &'w mut Writer<'a> {
 
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result {
         let start = self.output.bytes.len();
-        value.serialize(&mut *self)?;
+        self.write(value)?;
         let first = self.output.bytes.get(start).copied().map(Marker::from_u8);
         if matches!(first, Some(Marker::Null | Marker::Reserved)) {
-            self.keep_some(start, (self.field, std::any::type_name::<T>()));
+            self.type_name = type_name::<Option<&T>>();
+            if self.doubt(Doubt::SomeOfNil) {
+                self.output.bytes.insert(start, Marker::Reserved.to_u8());
+            }
         }
         Ok(())
     }
@@ -183,10 +263,10 @@ impl<'w, 'a> Serializer for &'w mut Writer<'a> {
     }
 
     fn serialize_unit_struct(self, name: &'static str) -> Result {
-        self.census.add_other();
-        match self.form {
-            Form::Plain => self.leaf().serialize_unit_struct(name),
-            Form::Exact(_) => self.serialize_unit(),
+        self.doubt(Doubt::Buffered);
+        match self.survey {
+            None => self.leaf().serialize_unit_struct(name),
+            Some(_) => self.serialize_unit(),
         }
     }
 
@@ -199,7 +279,7 @@ impl<'w, 'a> Serializer for &'w mut Writer<'a> {
         if name == MSGPACK_EXT_STRUCT_NAME {
             return self.leaf().serialize_newtype_struct(name, value);
         }
-        value.serialize(self)
+        self.write(value)
     }
 
     fn serialize_newtype_variant<T: Serialize + ?Sized>(
@@ -210,21 +290,21 @@ impl<'w, 'a> Serializer for &'w mut Writer<'a> {
         value: &T,
     ) -> Result {
         self.begin_variant(name)?;
-        value.serialize(self)
+        self.write(value)
     }
 
     #[inline]
-    fn serialize_seq(self, length: Option<usize>) -> Result<Compound<'w, 'a>> {
+    fn serialize_seq(self, length: Option<usize>) -> Result<Compound<'w, 'a, 's>> {
         self.begin(Kind::Array, length)
     }
 
     #[inline]
-    fn serialize_tuple(self, length: usize) -> Result<Compound<'w, 'a>> {
+    fn serialize_tuple(self, length: usize) -> Result<Compound<'w, 'a, 's>> {
         self.begin(Kind::Array, Some(length))
     }
 
     #[inline]
-    fn serialize_tuple_struct(self, _name: &'static str, length: usize) -> Result<Compound<'w, 'a>> {
+    fn serialize_tuple_struct(self, _name: &'static str, length: usize) -> Result<Compound<'w, 'a, 's>> {
         self.begin(Kind::Array, Some(length))
     }
 
@@ -235,18 +315,18 @@ impl<'w, 'a> Serializer for &'w mut Writer<'a> {
         _index: u32,
         name: &'static str,
         length: usize,
-    ) -> Result<Compound<'w, 'a>> {
+    ) -> Result<Compound<'w, 'a, 's>> {
         self.begin_variant(name)?;
         self.begin(Kind::Array, Some(length))
     }
 
     #[inline]
-    fn serialize_map(self, length: Option<usize>) -> Result<Compound<'w, 'a>> {
+    fn serialize_map(self, length: Option<usize>) -> Result<Compound<'w, 'a, 's>> {
         self.begin(Kind::Map, length)
     }
 
     #[inline]
-    fn serialize_struct(self, _name: &'static str, length: usize) -> Result<Compound<'w, 'a>> {
+    fn serialize_struct(self, _name: &'static str, length: usize) -> Result<Compound<'w, 'a, 's>> {
         self.begin(Kind::Map, Some(length))
     }
 
@@ -257,35 +337,45 @@ impl<'w, 'a> Serializer for &'w mut Writer<'a> {
         _index: u32,
         name: &'static str,
         length: usize,
-    ) -> Result<Compound<'w, 'a>> {
+    ) -> Result<Compound<'w, 'a, 's>> {
         self.begin_variant(name)?;
-        self.begin(Kind::Map, Some(length))
+        Ok(Compound { variant: name, ..self.begin(Kind::Map, Some(length))? })
     }
 }
 
 /// An array or a map that is being written.
-struct Compound<'w, 'a> {
-    writer: &'w mut Writer<'a>,
+struct Compound<'w, 'a, 's> {
+    writer: &'w mut Writer<'a, 's>,
     kind: Kind,
     /// The position of the first element.
     start: usize,
     /// The length in the header, or None if the header must be inserted at the end.
     declared: Option<usize>,
     length: usize,
+    owner: &'static str,
+    variant: &'static str,
+    /// The last key of a map in the exact form, if it is the name of a field.
+    key: Option<String>,
 }
 
-impl Compound<'_, '_> {
+impl Compound<'_, '_, '_> {
+    #[inline]
+    fn field(&self, name: Cow<'static, str>) -> Field {
+        Field { name, variant: self.variant, owner: self.owner }
+    }
+
     fn add_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result {
         self.length += 1;
-        value.serialize(&mut *self.writer)
+        self.writer.write(value)
     }
 
     fn add_field<T: Serialize + ?Sized>(&mut self, name: &'static str, value: &T) -> Result {
         write_str(&mut self.writer.output, name)?;
-        let outer = std::mem::replace(&mut self.writer.field, name);
-        self.add_value(value)?;
-        self.writer.field = outer;
-        Ok(())
+        if self.writer.survey.is_none() {
+            return self.add_value(value);
+        }
+        self.length += 1;
+        self.writer.write_field(self.field(name.into()), value)
     }
 
     #[inline]
@@ -310,13 +400,18 @@ impl Compound<'_, '_> {
 
 macro_rules! serialize_compounds {
     ($($kind:ident::$method:ident($($name:ident)?) => $add:ident;)*) => {$(
-        impl ser::$kind for Compound<'_, '_> {
+        impl ser::$kind for Compound<'_, '_, '_> {
             type Ok = ();
             type Error = Error;
 
             fn $method<T: Serialize + ?Sized>(&mut self, $($name: &'static str,)? value: &T) -> Result {
                 self.$add($($name,)? value)
             }
+
+            $(fn skip_field(&mut self, $name: &'static str) -> Result {
+                self.writer.meet(&self.field($name.into()));
+                Ok(())
+            })?
 
             #[inline]
             fn end(self) -> Result {
@@ -335,16 +430,24 @@ serialize_compounds! {
     SerializeStructVariant::serialize_field(name) => add_field;
 }
 
-impl ser::SerializeMap for Compound<'_, '_> {
+impl ser::SerializeMap for Compound<'_, '_, '_> {
     type Ok = ();
     type Error = Error;
 
     fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result {
-        key.serialize(&mut *self.writer)
+        let start = self.writer.output.bytes.len();
+        self.writer.write(key)?;
+        // serde writes a struct with a flattened field as a map. Only such a map has keys of the type `str`.
+        if self.writer.survey.is_some() && type_name::<T>() == type_name::<str>() {
+            self.key = rmp_serde::from_slice(&self.writer.output.bytes[start..]).ok();
+        }
+        Ok(())
     }
 
     fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result {
-        self.add_value(value)
+        let Some(name) = self.key.take() else { return self.add_value(value) };
+        self.length += 1;
+        self.writer.write_field(self.field(name.into()), value)
     }
 
     #[inline]
