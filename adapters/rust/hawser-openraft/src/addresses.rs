@@ -77,7 +77,10 @@ impl Addresses {
         true
     }
 
-    /// Removes a user of an address. The node keeps the last address.
+    /// Removes a user of an address. After the last one, the peer loses the program's endpoints.
+    ///
+    /// It stays an idle peer, because a node refuses all connections of a removed one. A server that has missed
+    /// the return of that id would then never hear it as a candidate or as its leader.
     pub(crate) fn remove(&self, address: &str) {
         let mut state = self.state.lock().unwrap();
         let before = state.used.len();
@@ -85,7 +88,9 @@ impl Addresses {
             *users -= usize::from(known == address);
             *users > 0
         });
-        if (1..before).contains(&state.used.len()) {
+        if state.used.is_empty() {
+            self.node.__release_member(self.peer);
+        } else if state.used.len() < before {
             // The addresses were accepted before, so an error means that the node has stopped.
             let _ = self.set(&mut state);
         }
@@ -98,6 +103,6 @@ impl Addresses {
         };
         let list = Vec::from_iter(state.used.iter().flat_map(|(address, _)| address.split(',')).map(dialed));
         state.last_set = Some(Instant::now());
-        self.node.set_peer_on_demand(self.peer, &list.join(","))
+        self.node.__set_member(self.peer, &list.join(","))
     }
 }

@@ -164,7 +164,8 @@ impl<D: AnySnapshot> Network<D> {
     /// Like [`Network::new`], but passes the calls to the `endpoints` and `content_endpoints` in `options`,
     /// the events and the log of the node to `handler`. Make calls with [`Network::node`]. Only peers may call
     /// these endpoints, unless you list them in `joining_endpoints`. The members of a voter's groups are its peers,
-    /// and the voters are the peers of a learner.
+    /// and the voters are the peers of a learner. A member loses these endpoints with the last group that it shares
+    /// with this node, unless you have called [`Node::set_peer`] for it.
     ///
     /// The names `append`, `heartbeat`, `vote`, `prevote`, `transfer` and `install`, names that begin with
     /// `openraft.` or `hawser.`, and messages of the kinds MsgApp and MsgAppResp belong to the network.
@@ -182,7 +183,9 @@ impl<D: AnySnapshot> Network<D> {
         }
         options = add_names(options, "content_endpoints", Endpoint::names_with_content());
         options = add_names(options, "joining_endpoints", Endpoint::names_for_joining());
+        let joining = options.get("joining_endpoints").unwrap_or_default().split(',');
         let shared = Arc::new(Shared {
+            joining_endpoints: joining.map(|name| name.trim().into()).collect(),
             servers: Default::default(),
             inboxes: Inboxes::new(),
             queue: QueueLimits::of(&options),

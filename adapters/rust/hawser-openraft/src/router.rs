@@ -19,6 +19,8 @@ pub(crate) struct Shared {
     /// Set as soon as the node exists.
     pub(crate) sender: OnceLock<hawser::Sender>,
     pub(crate) snapshot_directory: PathBuf,
+    /// The endpoints that a former member may call.
+    pub(crate) joining_endpoints: Vec<String>,
 }
 
 impl Shared {
@@ -30,6 +32,12 @@ impl Shared {
     /// Returns the Raft of each group.
     pub(crate) fn all_servers(&self) -> HashMap<u64, Arc<dyn Serve>> {
         self.servers.lock().unwrap().clone()
+    }
+
+    /// Returns true if a former member calls an endpoint that is only for peers.
+    fn forbids(&self, request: &Request) -> bool {
+        self.sender.get().is_some_and(|sender| sender.__is_former_member(request.from))
+            && !self.joining_endpoints.contains(&request.endpoint)
     }
 
     /// Returns true if Hawser has accepted the response.
@@ -147,6 +155,9 @@ impl<H: Handler> Handler for Router<H> {
             return self.on_large_entry(request);
         }
         let Some(endpoint) = Endpoint::named(&request.endpoint) else {
+            if self.shared.forbids(&request) {
+                return request.fail(Status::PermissionDenied, "only peers may call this endpoint");
+            }
             return self.program.call(request);
         };
         match endpoint.take_group(&mut request).map(|group| self.shared.server(group)) {
@@ -257,6 +268,7 @@ mod tests {
             queue: QueueLimits { messages: usize::MAX, bytes: usize::MAX },
             sender: follower.sender().into(),
             snapshot_directory: PathBuf::new(),
+            joining_endpoints: Vec::new(),
         };
         let router = Router::new(shared.into(), DefaultHandler);
         let origin = Origin { node: 1, group: 0, stream: 7, term: 1 };

@@ -15,7 +15,21 @@ impl Node {
     /// Like [`Node::set_peer`], for a peer that becomes idle while nothing uses it (the option
     /// `peer_idle_ms`), unless `set_peer` is called for it as well.
     pub fn set_peer_on_demand(&self, peer: u64, addresses: &str) -> Result<(), Error> {
-        self.set_peer_with(ffi::hawser_set_peer_on_demand, peer, addresses)
+        self.set_own_peer(ffi::hawser_set_peer_on_demand, peer, addresses)
+    }
+
+    /// Like [`Node::set_peer_on_demand`], for a peer that only the adapter needs.
+    #[doc(hidden)]
+    pub fn __set_member(&self, peer: u64, addresses: &str) -> Result<(), Error> {
+        self.set_peer_with(ffi::hawser_set_peer_on_demand, peer, addresses)?;
+        self.core.state.lock().unwrap().former_members.remove(&peer);
+        Ok(())
+    }
+
+    /// Records that the adapter no longer needs a peer.
+    #[doc(hidden)]
+    pub fn __release_member(&self, peer: u64) {
+        self.core.state.lock().unwrap().former_members.insert(peer);
     }
 
     /// Returns the option `memory_bytes_max`, or the value that applies if it is not set.
@@ -132,6 +146,13 @@ impl Sender {
     pub fn __is_connected(&self, peer: u64) -> bool {
         let state = self.0.state.lock().unwrap();
         state.stopped.is_none() && state.connected.contains(&peer)
+    }
+
+    /// Returns true if the adapter has released `peer`, and the program has not set it.
+    #[must_use]
+    pub fn __is_former_member(&self, peer: u64) -> bool {
+        let state = self.0.state.lock().unwrap();
+        state.former_members.contains(&peer) && !state.own_peers.contains(&peer)
     }
 
     /// Sets whether `peer` is known to have an address of this node. Otherwise it is believed if it denies that.

@@ -52,7 +52,13 @@ impl Node {
     /// Makes a node a peer, or changes its addresses: `host:port`, or `app://...` for
     /// [`Options::dialer`], separated by commas. Without addresses, only the peer connects.
     pub fn set_peer(&self, peer: u64, addresses: &str) -> Result<(), Error> {
-        self.set_peer_with(ffi::hawser_set_peer, peer, addresses)
+        self.set_own_peer(ffi::hawser_set_peer, peer, addresses)
+    }
+
+    pub(crate) fn set_own_peer(&self, set: ffi::SetPeer, peer: u64, addresses: &str) -> Result<(), Error> {
+        self.set_peer_with(set, peer, addresses)?;
+        self.core.state.lock().unwrap().own_peers.insert(peer);
+        Ok(())
     }
 
     pub(crate) fn set_peer_with(&self, set: ffi::SetPeer, peer: u64, addresses: &str) -> Result<(), Error> {
@@ -93,6 +99,7 @@ impl Node {
     pub fn remove_peer(&self, peer: u64) {
         // SAFETY: the node exists.
         unsafe { ffi::hawser_remove_peer(self.core.pointer(), peer) };
+        self.core.state.lock().unwrap().own_peers.remove(&peer);
         if let Some(admission) = &self.core.admission {
             admission.forget(peer);
             admission.dialed.remove(peer);

@@ -50,6 +50,10 @@ pub(crate) struct State {
     /// The entries whose addresses Hawser has, by tag.
     pub(crate) held: HashMap<u64, Vec<Entry>>,
     pub(crate) connected: HashSet<u64>,
+    /// The peers that the program has set, unlike those of an adapter's members.
+    pub(crate) own_peers: HashSet<u64>,
+    /// The peers that an adapter has set, and no longer uses.
+    pub(crate) former_members: HashSet<u64>,
     /// The reason for which the node has stopped.
     pub(crate) stopped: Option<String>,
 }

@@ -2,7 +2,7 @@
 
 use crate::appends::{client_of, ended, Network, Played, PATIENCE};
 use futures::stream::{FuturesUnordered, StreamExt};
-use hawser::{Handler, Lane, Node, Options, Request};
+use hawser::{Handler, Lane, Node, Options, Request, Status};
 use openraft::network::{RPCOption, RaftNetworkV2};
 use openraft::raft::SnapshotResponse;
 use openraft::{BasicNode, RaftNetworkFactory, Snapshot, Vote};
@@ -13,6 +13,41 @@ use std::sync::Arc;
 use tokio::io::AsyncReadExt;
 
 openraft::declare_raft_types!(WithAddresses: D = String, R = ());
+
+struct Serves;
+
+impl Handler for Serves {
+    fn call(&self, request: Request) {
+        request.respond(&[]);
+    }
+}
+
+#[tokio::test]
+async fn member_has_endpoints_of_program_only_while_a_group_uses_it() {
+    let options = |id| Options::new(id, "test").endpoints(["write", "join"]).joining_endpoints(["join"]);
+    let [one, two] = [1, 2].map(|id| Network::with_handler(options(id), Serves).unwrap());
+    two.node().set_peer(1, &one.node().address()).unwrap();
+    let member = BasicNode::new(two.node().address());
+    let add = async |group| {
+        let mut network: Network = one.group(group);
+        RaftNetworkFactory::<WithAddresses>::new_client(&mut network, 2, &member).await
+    };
+    let call = async |name| two.node().call(1, name, b"", Lane::Normal, PATIENCE).await.map_err(|e| e.status);
+    for _ in 0..2 {
+        let (first, second) = (add(1).await, add(2).await);
+        one.node().call(2, "write", b"", Lane::Normal, PATIENCE).await.unwrap();
+        drop(first);
+        call("write").await.unwrap();
+        drop(second);
+        assert_eq!(call("write").await, Err(Status::PermissionDenied));
+        // It can ask to join, and can become the leader of a server that has missed its return.
+        call("join").await.unwrap();
+        call("openraft.hello").await.unwrap();
+    }
+    one.node().set_peer(2, &member.addr).unwrap();
+    drop(add(1).await);
+    call("write").await.unwrap();
+}
 
 #[tokio::test]
 async fn old_address_of_one_group_does_not_redirect_another() {
