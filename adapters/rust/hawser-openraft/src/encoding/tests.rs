@@ -363,3 +363,44 @@ fn panic_in_deserialize_is_error() {
     }
     assert!(sent_as::<Panics>(()).is_err());
 }
+
+/// Milliseconds, whose human-readable form has whole seconds.
+#[derive(Debug, PartialEq)]
+struct Rounded(u64);
+
+impl Serialize for Rounded {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let unit = if serializer.is_human_readable() { 1000 } else { 1 };
+        serializer.serialize_u64(self.0 / unit)
+    }
+}
+
+impl<'de> Deserialize<'de> for Rounded {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let unit = if deserializer.is_human_readable() { 1000 } else { 1 };
+        Ok(Self(u64::deserialize(deserializer)? * unit))
+    }
+}
+
+#[test]
+fn value_that_the_exact_form_would_round_is_refused() {
+    assert_eq!(sent_as::<Rounded>(Rounded(1234)).unwrap(), Rounded(1234));
+    expect_exact((Rounded(2000), Some(None::<u8>)));
+    assert!(encode(&(Rounded(1234), Some(None::<u8>))).is_err());
+}
+
+#[test]
+fn lost_some_is_refused_beside_a_value_without_a_human_readable_form() {
+    #[derive(Deserialize)]
+    struct OnlyBinary(u8);
+    impl Serialize for OnlyBinary {
+        fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+            if serializer.is_human_readable() {
+                return Err(serde::ser::Error::custom("there is no text"));
+            }
+            serializer.serialize_u8(self.0)
+        }
+    }
+    assert!(encode(&(OnlyBinary(1), Some(Some(2)))).is_ok());
+    assert!(encode(&(OnlyBinary(1), Some(None::<u8>))).is_err());
+}

@@ -1,7 +1,7 @@
 //! Chooses the form of a value with doubtful parts, by decoding it as a follower would.
 
 use super::census::{differences, Doubt, Field, Part};
-use super::writer::{write_exact, Exact};
+use super::writer::{count_somes_of_nil, write_exact, write_plain, Exact};
 use super::{decode_first, Value};
 use std::collections::BTreeSet;
 use std::io;
@@ -14,7 +14,12 @@ type Changes = io::Result<Vec<Part>>;
 pub(super) fn better_form<T: Value>(value: &T, plain: &[u8]) -> io::Result<Option<Vec<u8>>> {
     let mut marked = BTreeSet::new();
     // A value without a human-readable form has only the plain one.
-    let Ok(mut exact) = write_exact(value, &marked, None) else { return Ok(None) };
+    let Ok(mut exact) = write_exact(value, &marked, None) else {
+        if count_somes_of_nil(value)? != count_somes_of_nil(&decode_first::<T>(plain)?)? {
+            return Err(io::Error::other("it needs the extended form, but has no human-readable form"));
+        }
+        return Ok(None);
+    };
     let in_plain = changes::<T>(&exact, plain);
     if in_plain.as_ref().is_ok_and(Vec::is_empty) {
         return Ok(None);
@@ -33,7 +38,32 @@ pub(super) fn better_form<T: Value>(value: &T, plain: &[u8]) -> io::Result<Optio
     let count = |changes: &Changes| changes.as_ref().map_or(usize::MAX, Vec::len);
     let is_better = count(&in_exact) < count(&in_plain);
     expect_unread(value, &marked, &if is_better { in_exact } else { in_plain }?)?;
+    if is_better {
+        expect_same_binary::<T>(&exact.bytes, plain)?;
+    }
     Ok(is_better.then_some(exact.bytes))
+}
+
+/// Fails if the exact form changes what the plain form keeps, because a human-readable form can say less than the
+/// binary one. The copy may lack what the type does not read from the plain form either.
+fn expect_same_binary<T: Value>(exact: &[u8], plain: &[u8]) -> io::Result<()> {
+    let binary_of_copy = |bytes: &[u8]| {
+        let mut binary = Vec::new();
+        write_plain(&mut binary, &decode_first::<T>(bytes)?, usize::MAX).map_err(io::Error::other)?;
+        io::Result::Ok(count_bytes(&binary))
+    };
+    let arrived = binary_of_copy(exact)?;
+    if arrived == count_bytes(plain) || binary_of_copy(plain).is_ok_and(|kept| kept == arrived) {
+        return Ok(());
+    }
+    Err(io::Error::other("it needs the extended form, but its human-readable form loses a part of it"))
+}
+
+/// Returns how often each byte occurs. Unlike the bytes, that does not depend on the order of a hash table.
+fn count_bytes(bytes: &[u8]) -> [usize; 256] {
+    let mut counts = [0; 256];
+    bytes.iter().for_each(|&byte| counts[usize::from(byte)] += 1);
+    counts
 }
 
 fn changes<T: Value>(sent: &Exact, bytes: &[u8]) -> Changes {

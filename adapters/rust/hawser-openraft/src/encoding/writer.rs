@@ -33,6 +33,14 @@ pub(super) fn write_plain(
     result.map(|()| Some(writer.has_doubts.get()))
 }
 
+/// Returns how many `Some` the plain form of a value writes like `None`.
+pub(super) fn count_somes_of_nil(value: &impl Serialize) -> io::Result<usize> {
+    let mut bytes = Vec::new();
+    let mut writer = Writer::new(&mut bytes, ENCODED_BYTES_MAX, None);
+    writer.write(value).map_err(io::Error::other)?;
+    Ok(writer.somes_of_nil)
+}
+
 /// The exact form of a value.
 pub(super) struct Exact {
     pub(super) bytes: Vec<u8>,
@@ -120,12 +128,13 @@ struct Writer<'a, 's> {
     /// The type of the value that was begun last.
     type_name: &'static str,
     has_doubts: Cell<bool>,
+    somes_of_nil: usize,
 }
 
 impl<'a, 's> Writer<'a, 's> {
     fn new(bytes: &'a mut Vec<u8>, bytes_max: usize, survey: Option<&'a mut Survey<'s>>) -> Self {
         let output = Limited { bytes, bytes_max, exceeded: false };
-        Writer { output, survey, type_name: "", has_doubts: Cell::new(false) }
+        Writer { output, survey, type_name: "", has_doubts: Cell::new(false), somes_of_nil: 0 }
     }
 
     #[inline]
@@ -250,6 +259,7 @@ impl<'w, 'a, 's> Serializer for &'w mut Writer<'a, 's> {
         let first = self.output.bytes.get(start).copied().map(Marker::from_u8);
         if matches!(first, Some(Marker::Null | Marker::Reserved)) {
             self.type_name = type_name::<Option<&T>>();
+            self.somes_of_nil += 1;
             if self.doubt(Doubt::SomeOfNil) {
                 self.output.bytes.insert(start, Marker::Reserved.to_u8());
             }
