@@ -92,8 +92,9 @@ std::unique_ptr<ContentWriter> TransferMaker::Writer(const TransferPlan& plan, N
                       [=](const std::string& path, ContentWriter::Done done) {
                         const std::optional<std::string> content = ReadAll(path);
                         unlink(path.c_str());
-                        if (!content)
+                        if (!content) {
                           return std::move(done)(absl::ResourceExhaustedError("no descriptor"));
+                        }
                         EXPECT_TRUE(content == expected)
                             << path << " has " << content->size() << " bytes instead of "
                             << expected.size() << ", or other bytes";

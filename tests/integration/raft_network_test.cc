@@ -598,7 +598,9 @@ TEST(RaftNetworkTest, EntryTypesAbove2FollowTheirEntriesIntoParts) {
     size_t received = 0;
     EXPECT_TRUE(b.DeliverUntil([&, count = count] {
       for (const PlainMessage& part : std::exchange(b.messages, {})) {
-        for (const PlainMessage::Entry& entry : part.entries) EXPECT_EQ(entry.type, ++received);
+        for (const PlainMessage::Entry& entry : part.entries) {
+          EXPECT_EQ(entry.type, ++received);
+        }
       }
       return received == count;
     }));

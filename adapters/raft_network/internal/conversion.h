@@ -131,7 +131,7 @@ class Conversion {
   static_assert(kHasFurther == kDetected<SetFurtherResult, Fields, Message> &&
                     kInherits == Inherits<SetFurtherName, Fields, Message>(),
                 "Fields needs both GetFurther and SetFurther, as protobuf_fields.h declares them");
-  static_assert(kHasFurther || !std::is_base_of_v<DefaultFields<Message>, Fields>,
+  static_assert(kHasFurther || !std::is_convertible_v<Fields*, DefaultFields<Message>*>,
                 "GetFurther and SetFurther must be public and static, and have the parameters "
                 "that protobuf_fields.h declares");
   static_assert(kHasFurther || kHasDefault || !kIsProtobuf<Message>,
