@@ -95,6 +95,15 @@ struct Options {
   std::string tls_ca_file;
   // The nodes whose certificates do not contain the URI hawser://<cluster>/<node>.
   std::vector<TlsIdentity> tls_identities;
+  // With TLS, also accepts connections in plain text, and uses plain text with peers that have no
+  // TLS. Lets a cluster change between the two one node at a time (docs/security.md). While it is
+  // set, TLS keeps nobody out, and the status has a warning.
+  bool tls_optional = false;
+  // The allowed versions of TLS, "1.2" and "1.3". If empty, both are allowed.
+  std::vector<std::string> tls_versions;
+  // Limits the cipher suites to those with these IANA names, such as TLS_AES_256_GCM_SHA384. A
+  // version of TLS of which no suite is named keeps all of its suites. Never adds a suite.
+  std::vector<std::string> tls_cipher_suites;
 
   // --- Operation ---
 
@@ -109,6 +118,15 @@ struct Options {
   // without Hawser's TLS have checksums anyway, unless they are on loopback. They detect errors
   // that the checks of the network miss, and cost 4 bytes and one pass over each frame.
   bool checksums = false;
+  // Compresses the entries of appends and the bodies of snapshots on gRPC links
+  // (docs/production.md). Even with TLS, the sizes of compressed payloads can reveal something
+  // about them, and with `stream` also about other entries (docs/security.md).
+  Compression compression = Compression::kOff;
+  // Delivers consecutive appends that have arrived together as one append, and only the last of
+  // consecutive successful responses to appends (docs/plug_in.md, "Merged runs"). Nothing waits for
+  // this, and the sender needs no option. A Raft that expects one response for each append must
+  // leave it off.
+  bool merge_runs = false;
 
   // --- Diagnosis ---
 
@@ -136,6 +154,10 @@ struct Options {
   // The size of the part of payload_pool() that RDMA links can send without copying it. Each device
   // registers this memory when the application calls payload_pool() for the first time.
   uint64_t rdma_pool_bytes = 4 * 1024 * 1024;
+  // The traffic class of RDMA packets, which is 4 times the DSCP plus the ECN bits. RoCE networks
+  // lose fewer packets of a certain class, usually 106 (docs/rdma.md). All nodes should have
+  // the same value. 0 means the default of the kernel.
+  uint32_t rdma_traffic_class = 0;
 
   // --- Sizes ---
 
@@ -150,6 +172,9 @@ struct Options {
   uint32_t calls_max = 4096;
   // The maximum number of peers.
   uint32_t peers_max = 128;
+  // The limit for the memory of all peers and groups together (docs/production.md).
+  // At least 16 MiB; 0 means the limit of the container, or else the memory of the machine.
+  uint64_t memory_bytes_max = 0;
 
   // --- Snapshots and streamed bodies ---
 
@@ -172,44 +197,24 @@ struct Options {
   // peer, including their arrays. If leases use more than half of it, received appends are copied
   // to separate memory.
   uint64_t leased_bytes_max = 64 * 1024 * 1024;
+  // The queueing delay that appends and bodies may cause before this node sends less of them at a
+  // time. A third of the round trip and the time between two acknowledgements come on top. The node
+  // sends less only while that does not reduce the rate, so few programs need another value.
+  uint32_t queue_delay_us = 100;
+
+  // --- Silent peers, idle peers and elections ---
 
   // If nothing arrives from a peer on any link for this time, the peer is reported as disconnected.
   // After a fifth of this time without frames on the gRPC link, a second connection is tried
   // (docs/failover.md). Keepalives are at least 100 ms apart, so values from 20 to 299 count as
   // 300, with a warning in the log.
   uint32_t peer_silent_ms = 5000;
-
-  // Values that are right for almost every application. They can change with each version.
-  Tuning tuning;
-
-  // The traffic class of RDMA packets, which is 4 times the DSCP plus the ECN bits. RoCE networks
-  // lose fewer packets of a certain class, usually 106 (docs/rdma.md). All nodes should have
-  // the same value. 0 means the default of the kernel.
-  uint32_t rdma_traffic_class = 0;
-
-  // Compresses the entries of appends and the bodies of snapshots on gRPC links
-  // (docs/production.md). Even with TLS, the sizes of compressed payloads can reveal something
-  // about them, and with `stream` also about other entries (docs/security.md).
-  Compression compression = Compression::kOff;
-
   // How long an unused peer from Transport::SetPeerOnDemand stays active. A connected one stays for
   // at least half of provisional_peer_ms, and is then drained. An idle peer is neither dialed nor
   // shown, until the next message, call or connection. A node that has connected without being a
   // peer is forgotten after this time without a connection or use. With 0, no peer becomes idle,
   // and all count for peers_max.
   uint32_t peer_idle_ms = 0;
-
-  // Delivers consecutive appends that have arrived together as one append, and only the last of
-  // consecutive successful responses to appends (docs/plug_in.md, "Merged runs"). Nothing waits for
-  // this, and the sender needs no option. A Raft that expects one response for each append must
-  // leave it off.
-  bool merge_runs = false;
-
-  // The queueing delay that appends and bodies may cause before this node sends less of them at a
-  // time. A third of the round trip and the time between two acknowledgements come on top. The node
-  // sends less only while that does not reduce the rate, so few programs need another value.
-  uint32_t queue_delay_us = 100;
-
   // Replaces a leader as soon as a majority of the voters has evidence against it, instead of
   // after an election timeout (docs/elections.md). All voters must set this option.
   // Reads from a lease stay safe if the rates of the clocks differ by at most 5 %, and a node id
@@ -221,19 +226,10 @@ struct Options {
   // replaced. An application that polls late does not count as paused for up to peer_silent_ms.
   uint32_t peer_suspect_ms = 600;
 
-  // The limit for the memory of all peers and groups together (docs/production.md).
-  // At least 16 MiB; 0 means the limit of the container, or else the memory of the machine.
-  uint64_t memory_bytes_max = 0;
+  // --- Tuning ---
 
-  // With TLS, also accepts connections in plain text, and uses plain text with peers that have no
-  // TLS. Lets a cluster change between the two one node at a time (docs/security.md). While it is
-  // set, TLS keeps nobody out, and the status has a warning.
-  bool tls_optional = false;
-  // The allowed versions of TLS, "1.2" and "1.3". If empty, both are allowed.
-  std::vector<std::string> tls_versions;
-  // Limits the cipher suites to those with these IANA names, such as TLS_AES_256_GCM_SHA384. A
-  // version of TLS of which no suite is named keeps all of its suites. Never adds a suite.
-  std::vector<std::string> tls_cipher_suites;
+  // Values that are right for almost every application. They can change with each version.
+  Tuning tuning;
 
   bool tls() const { return !tls_certificate_file.empty(); }
   bool listens() const { return listen_address != kNoListener; }

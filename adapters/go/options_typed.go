@@ -44,6 +44,23 @@ func (o Options) WithTLSIdentities(nodes map[string]uint64) Options {
 	return o.withIdentities("tls_identities", nodes)
 }
 
+// WithTLSOptional sets tls_optional. With TLS, also accepts connections in plain text, and uses
+// plain text with peers that have no TLS.
+func (o Options) WithTLSOptional(value bool) Options {
+	return o.with("tls_optional", strconv.FormatBool(value))
+}
+
+// WithTLSVersions sets tls_versions. The allowed versions of TLS, "1.2" and "1.3".
+func (o Options) WithTLSVersions(items ...string) Options {
+	return o.with("tls_versions", strings.Join(items, ","))
+}
+
+// WithTLSCipherSuites sets tls_cipher_suites. Limits the cipher suites to those with these IANA
+// names, such as TLS_AES_256_GCM_SHA384.
+func (o Options) WithTLSCipherSuites(items ...string) Options {
+	return o.with("tls_cipher_suites", strings.Join(items, ","))
+}
+
 // LinkPolicy is a value of the option link_policy.
 type LinkPolicy string
 
@@ -92,6 +109,35 @@ func (o Options) WithChecksums(value bool) Options {
 	return o.with("checksums", strconv.FormatBool(value))
 }
 
+// Compression is a value of the option compression.
+type Compression string
+
+// CompressionOff is compression=off.
+const CompressionOff Compression = "off"
+
+// CompressionAuto is compression=auto. While the network is the limit.
+const CompressionAuto Compression = "auto"
+
+// CompressionOn is compression=on. Always, except on RDMA links.
+const CompressionOn Compression = "on"
+
+// CompressionStream is compression=stream. Always, and appends against earlier ones if the peer has
+// this value too.
+const CompressionStream Compression = "stream"
+
+// WithCompression sets compression. Compresses the entries of appends and the bodies of snapshots
+// on gRPC links (docs/production.md).
+func (o Options) WithCompression(value Compression) Options {
+	return o.with("compression", string(value))
+}
+
+// WithMergeRuns sets merge_runs. Delivers consecutive appends that have arrived together as one
+// append, and only the last of consecutive successful responses to appends (docs/plug_in.md,
+// "Merged runs").
+func (o Options) WithMergeRuns(value bool) Options {
+	return o.with("merge_runs", strconv.FormatBool(value))
+}
+
 // WithRecordDirectory sets record_directory. An existing directory in which all frames of all links
 // are recorded, in plain text (docs/troubleshooting.md).
 func (o Options) WithRecordDirectory(path string) Options {
@@ -115,6 +161,12 @@ func (o Options) WithRDMAReceiveSlots(value uint32) Options {
 	return o.with("rdma_receive_slots", strconv.FormatUint(uint64(value), 10))
 }
 
+// WithRDMATrafficClass sets rdma_traffic_class. The traffic class of RDMA packets, which is 4 times
+// the DSCP plus the ECN bits.
+func (o Options) WithRDMATrafficClass(value uint32) Options {
+	return o.with("rdma_traffic_class", strconv.FormatUint(uint64(value), 10))
+}
+
 // WithMessageBytesMax sets message_bytes_max. The size of the largest message.
 func (o Options) WithMessageBytesMax(value uint32) Options {
 	return o.with("message_bytes_max", strconv.FormatUint(uint64(value), 10))
@@ -134,6 +186,12 @@ func (o Options) WithCallsMax(value uint32) Options {
 // WithPeersMax sets peers_max. The maximum number of peers.
 func (o Options) WithPeersMax(value uint32) Options {
 	return o.with("peers_max", strconv.FormatUint(uint64(value), 10))
+}
+
+// WithMemoryBytesMax sets memory_bytes_max. The limit for the memory of all peers and groups
+// together (docs/production.md).
+func (o Options) WithMemoryBytesMax(value uint64) Options {
+	return o.with("memory_bytes_max", strconv.FormatUint(value, 10))
 }
 
 // WithContentBytesPerSMax sets content_bytes_per_s_max. The average rate at which this node sends
@@ -172,56 +230,21 @@ func (o Options) WithLeasedBytesMax(value uint64) Options {
 	return o.with("leased_bytes_max", strconv.FormatUint(value, 10))
 }
 
+// WithQueueDelay sets queue_delay_us. The queueing delay that appends and bodies may cause before
+// this node sends less of them at a time.
+func (o Options) WithQueueDelay(value time.Duration) Options {
+	return o.withDuration("queue_delay_us", value, time.Microsecond)
+}
+
 // WithPeerSilent sets peer_silent_ms. If nothing arrives from a peer on any link for this time, the
 // peer is reported as disconnected.
 func (o Options) WithPeerSilent(value time.Duration) Options {
 	return o.withDuration("peer_silent_ms", value, time.Millisecond)
 }
 
-// WithRDMATrafficClass sets rdma_traffic_class. The traffic class of RDMA packets, which is 4 times
-// the DSCP plus the ECN bits.
-func (o Options) WithRDMATrafficClass(value uint32) Options {
-	return o.with("rdma_traffic_class", strconv.FormatUint(uint64(value), 10))
-}
-
-// Compression is a value of the option compression.
-type Compression string
-
-// CompressionOff is compression=off.
-const CompressionOff Compression = "off"
-
-// CompressionAuto is compression=auto. While the network is the limit.
-const CompressionAuto Compression = "auto"
-
-// CompressionOn is compression=on. Always, except on RDMA links.
-const CompressionOn Compression = "on"
-
-// CompressionStream is compression=stream. Always, and appends against earlier ones if the peer has
-// this value too.
-const CompressionStream Compression = "stream"
-
-// WithCompression sets compression. Compresses the entries of appends and the bodies of snapshots
-// on gRPC links (docs/production.md).
-func (o Options) WithCompression(value Compression) Options {
-	return o.with("compression", string(value))
-}
-
 // WithPeerIdle sets peer_idle_ms. How long an unused peer that is set on demand stays active.
 func (o Options) WithPeerIdle(value time.Duration) Options {
 	return o.withDuration("peer_idle_ms", value, time.Millisecond)
-}
-
-// WithMergeRuns sets merge_runs. Delivers consecutive appends that have arrived together as one
-// append, and only the last of consecutive successful responses to appends (docs/plug_in.md,
-// "Merged runs").
-func (o Options) WithMergeRuns(value bool) Options {
-	return o.with("merge_runs", strconv.FormatBool(value))
-}
-
-// WithQueueDelay sets queue_delay_us. The queueing delay that appends and bodies may cause before
-// this node sends less of them at a time.
-func (o Options) WithQueueDelay(value time.Duration) Options {
-	return o.withDuration("queue_delay_us", value, time.Microsecond)
 }
 
 // FastElection is a value of the option fast_election.
@@ -248,29 +271,6 @@ func (o Options) WithFastElection(value FastElection) Options {
 // time.
 func (o Options) WithPeerSuspect(value time.Duration) Options {
 	return o.withDuration("peer_suspect_ms", value, time.Millisecond)
-}
-
-// WithMemoryBytesMax sets memory_bytes_max. The limit for the memory of all peers and groups
-// together (docs/production.md).
-func (o Options) WithMemoryBytesMax(value uint64) Options {
-	return o.with("memory_bytes_max", strconv.FormatUint(value, 10))
-}
-
-// WithTLSOptional sets tls_optional. With TLS, also accepts connections in plain text, and uses
-// plain text with peers that have no TLS.
-func (o Options) WithTLSOptional(value bool) Options {
-	return o.with("tls_optional", strconv.FormatBool(value))
-}
-
-// WithTLSVersions sets tls_versions. The allowed versions of TLS, "1.2" and "1.3".
-func (o Options) WithTLSVersions(items ...string) Options {
-	return o.with("tls_versions", strings.Join(items, ","))
-}
-
-// WithTLSCipherSuites sets tls_cipher_suites. Limits the cipher suites to those with these IANA
-// names, such as TLS_AES_256_GCM_SHA384.
-func (o Options) WithTLSCipherSuites(items ...string) Options {
-	return o.with("tls_cipher_suites", strings.Join(items, ","))
 }
 
 // WithSnapshotDirectory sets snapshot_directory. The directory for received snapshots.

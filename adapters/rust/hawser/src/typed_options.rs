@@ -142,6 +142,26 @@ impl Options {
         self.set_identities("tls_identities", nodes)
     }
 
+    /// Sets `tls_optional`. With TLS, also accepts connections in plain text, and uses plain text
+    /// with peers that have no TLS.
+    #[must_use]
+    pub fn tls_optional(self, value: bool) -> Self {
+        self.set("tls_optional", &value.to_string())
+    }
+
+    /// Sets `tls_versions`. The allowed versions of TLS, "1.2" and "1.3".
+    #[must_use]
+    pub fn tls_versions(self, items: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+        self.set_list("tls_versions", items)
+    }
+
+    /// Sets `tls_cipher_suites`. Limits the cipher suites to those with these IANA names, such as
+    /// `TLS_AES_256_GCM_SHA384`.
+    #[must_use]
+    pub fn tls_cipher_suites(self, items: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+        self.set_list("tls_cipher_suites", items)
+    }
+
     /// Sets `link_policy`. Which kinds of links can carry messages.
     #[must_use]
     pub fn link_policy(self, value: LinkPolicy) -> Self {
@@ -165,6 +185,21 @@ impl Options {
     #[must_use]
     pub fn checksums(self, value: bool) -> Self {
         self.set("checksums", &value.to_string())
+    }
+
+    /// Sets compression. Compresses the entries of appends and the bodies of snapshots on gRPC
+    /// links (docs/production.md).
+    #[must_use]
+    pub fn compression(self, value: Compression) -> Self {
+        self.set("compression", value.as_str())
+    }
+
+    /// Sets `merge_runs`. Delivers consecutive appends that have arrived together as one append,
+    /// and only the last of consecutive successful responses to appends (docs/`plug_in`.md, "Merged
+    /// runs").
+    #[must_use]
+    pub fn merge_runs(self, value: bool) -> Self {
+        self.set("merge_runs", &value.to_string())
     }
 
     /// Sets `record_directory`. An existing directory in which all frames of all links are
@@ -192,6 +227,13 @@ impl Options {
         self.set("rdma_receive_slots", &value.to_string())
     }
 
+    /// Sets `rdma_traffic_class`. The traffic class of RDMA packets, which is 4 times the DSCP plus
+    /// the ECN bits.
+    #[must_use]
+    pub fn rdma_traffic_class(self, value: u32) -> Self {
+        self.set("rdma_traffic_class", &value.to_string())
+    }
+
     /// Sets `message_bytes_max`. The size of the largest message.
     #[must_use]
     pub fn message_bytes_max(self, value: u32) -> Self {
@@ -215,6 +257,13 @@ impl Options {
     #[must_use]
     pub fn peers_max(self, value: u32) -> Self {
         self.set("peers_max", &value.to_string())
+    }
+
+    /// Sets `memory_bytes_max`. The limit for the memory of all peers and groups together
+    /// (docs/production.md).
+    #[must_use]
+    pub fn memory_bytes_max(self, value: u64) -> Self {
+        self.set("memory_bytes_max", &value.to_string())
     }
 
     /// Sets `content_bytes_per_s_max`. The average rate at which this node sends bodies, to all
@@ -257,6 +306,13 @@ impl Options {
         self.set("leased_bytes_max", &value.to_string())
     }
 
+    /// Sets `queue_delay_us`. The queueing delay that appends and bodies may cause before this node
+    /// sends less of them at a time.
+    #[must_use]
+    pub fn queue_delay(self, value: Duration) -> Self {
+        self.set_duration("queue_delay_us", value, Duration::from_micros(1))
+    }
+
     /// Sets `peer_silent_ms`. If nothing arrives from a peer on any link for this time, the peer is
     /// reported as disconnected.
     #[must_use]
@@ -264,39 +320,10 @@ impl Options {
         self.set_duration("peer_silent_ms", value, Duration::from_millis(1))
     }
 
-    /// Sets `rdma_traffic_class`. The traffic class of RDMA packets, which is 4 times the DSCP plus
-    /// the ECN bits.
-    #[must_use]
-    pub fn rdma_traffic_class(self, value: u32) -> Self {
-        self.set("rdma_traffic_class", &value.to_string())
-    }
-
-    /// Sets compression. Compresses the entries of appends and the bodies of snapshots on gRPC
-    /// links (docs/production.md).
-    #[must_use]
-    pub fn compression(self, value: Compression) -> Self {
-        self.set("compression", value.as_str())
-    }
-
     /// Sets `peer_idle_ms`. How long an unused peer that is set on demand stays active.
     #[must_use]
     pub fn peer_idle(self, value: Duration) -> Self {
         self.set_duration("peer_idle_ms", value, Duration::from_millis(1))
-    }
-
-    /// Sets `merge_runs`. Delivers consecutive appends that have arrived together as one append,
-    /// and only the last of consecutive successful responses to appends (docs/`plug_in`.md, "Merged
-    /// runs").
-    #[must_use]
-    pub fn merge_runs(self, value: bool) -> Self {
-        self.set("merge_runs", &value.to_string())
-    }
-
-    /// Sets `queue_delay_us`. The queueing delay that appends and bodies may cause before this node
-    /// sends less of them at a time.
-    #[must_use]
-    pub fn queue_delay(self, value: Duration) -> Self {
-        self.set_duration("queue_delay_us", value, Duration::from_micros(1))
     }
 
     /// Sets `fast_election`. Replaces a leader as soon as a majority of the voters has evidence
@@ -310,33 +337,6 @@ impl Options {
     #[must_use]
     pub fn peer_suspect(self, value: Duration) -> Self {
         self.set_duration("peer_suspect_ms", value, Duration::from_millis(1))
-    }
-
-    /// Sets `memory_bytes_max`. The limit for the memory of all peers and groups together
-    /// (docs/production.md).
-    #[must_use]
-    pub fn memory_bytes_max(self, value: u64) -> Self {
-        self.set("memory_bytes_max", &value.to_string())
-    }
-
-    /// Sets `tls_optional`. With TLS, also accepts connections in plain text, and uses plain text
-    /// with peers that have no TLS.
-    #[must_use]
-    pub fn tls_optional(self, value: bool) -> Self {
-        self.set("tls_optional", &value.to_string())
-    }
-
-    /// Sets `tls_versions`. The allowed versions of TLS, "1.2" and "1.3".
-    #[must_use]
-    pub fn tls_versions(self, items: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
-        self.set_list("tls_versions", items)
-    }
-
-    /// Sets `tls_cipher_suites`. Limits the cipher suites to those with these IANA names, such as
-    /// `TLS_AES_256_GCM_SHA384`.
-    #[must_use]
-    pub fn tls_cipher_suites(self, items: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
-        self.set_list("tls_cipher_suites", items)
     }
 
     /// Sets endpoints. The names under which other nodes can call this node.
