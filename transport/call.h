@@ -31,9 +31,10 @@ enum class CallStatus : uint8_t {
   kDeadlineExceeded = 6,  // No response has arrived in time. The call may still be executed.
   kCancelled = 7,         // Cancel was called. The call may still be executed.
   kNotSent = 8,           // The call was not executed. `text` explains why.
+  kSuperseded = 9,        // A later snapshot has replaced this one. Report nothing to the Raft.
 };
 
-inline constexpr int kCallStatusCount = 9;
+inline constexpr int kCallStatusCount = 10;
 
 const char* CallStatusName(CallStatus status);
 

@@ -34,7 +34,7 @@ constexpr const char* kLossReasons[kLossReasonCount] = {
     "stopped",   "peer_removed",   "over_peer_limit"};
 constexpr const char* kCallStatuses[kCallStatusCount] = {
     "ok",          "request_error",     "server_error", "unknown_endpoint", "permission_denied",
-    "unavailable", "deadline_exceeded", "cancelled",    "not_sent"};
+    "unavailable", "deadline_exceeded", "cancelled",    "not_sent",         "superseded"};
 
 constexpr const char* kCloseReasons[kCloseReasonCount] = {
     "none",

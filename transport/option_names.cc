@@ -129,6 +129,7 @@ constexpr Setter kSetters[] = {
     HAWSER_OPTION(rdma_traffic_class),
     HAWSER_OPTION(compression),
     HAWSER_OPTION(merge_runs),
+    HAWSER_OPTION(flow_rules),
     HAWSER_OPTION(message_bytes_max),
     HAWSER_OPTION(message_entries_max),
     HAWSER_OPTION(calls_max),

@@ -61,6 +61,9 @@ enum class FastElection : uint8_t {
   kDirect,  // A refused connection counts too. Only the machine of the peer may refuse one.
 };
 
+// The largest value of Options::message_bytes_max. It holds an entry of 2 GiB less 1 MiB.
+inline constexpr uint32_t kLargestMessageBytes = 4095 * 512 * 1024;
+
 struct Options {
   // --- Identity ---
 
@@ -127,6 +130,10 @@ struct Options {
   // this, and the sender needs no option. A Raft that expects one response for each append must
   // leave it off.
   bool merge_runs = false;
+  // For Rafts that replicate as etcd-raft does: Send cuts an append that exceeds the limits, and
+  // leaves out the entries that the follower has, that are on their way, or that it would reject
+  // (docs/plug_in.md, "Flow rules"). Do not report an append that a full queue refuses to the Raft.
+  bool flow_rules = false;
 
   // --- Diagnosis ---
 
@@ -162,10 +169,9 @@ struct Options {
   // --- Sizes ---
 
   // The size of the largest message. A message counts with its payload, 224 bytes, and 42 more for
-  // each entry, although its encoding is usually shorter. Send refuses larger messages, and
-  // receiving one closes the link. The default holds 100 entries of 2 MiB, because some Raft
-  // implementations send as much in one append to a follower that is behind.
-  uint32_t message_bytes_max = 256 * 1024 * 1024;
+  // each entry, although its encoding is usually shorter. Send refuses a message above the limit of
+  // either node. A node with little memory lowers its limit (docs/production.md).
+  uint32_t message_bytes_max = kLargestMessageBytes;
   // The maximum number of entries in one append.
   uint32_t message_entries_max = 65536;
   // The maximum number of calls to a peer that wait for a response, and of calls from a peer.
@@ -202,7 +208,7 @@ struct Options {
   // sends less only while that does not reduce the rate, so few programs need another value.
   uint32_t queue_delay_us = 100;
 
-  // --- Silent peers, idle peers and elections ---
+  // --- Peers and elections ---
 
   // If nothing arrives from a peer on any link for this time, the peer is reported as disconnected.
   // After a fifth of this time without frames on the gRPC link, a second connection is tried

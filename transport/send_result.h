@@ -18,7 +18,7 @@ enum class SendResult : uint8_t {
   kDraining,       // This node or the peer drains the stream (DrainPeer).
   kStopped,        // The transport has stopped, or was not started yet.
   kLocalOnlyType,  // Messages of this type are never sent to other nodes, or the type is unknown.
-  kTooLarge,       // The message exceeds message_bytes_max or message_entries_max.
+  kTooLarge,       // The message exceeds the limits of either node (PayloadBytesMax).
   kMalformed,      // The message cannot be encoded, for example because of an invalid entry type.
 };
 

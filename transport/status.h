@@ -187,6 +187,13 @@ struct FallbackStatus {
   std::string cause;
 };
 
+// A message that was refused as SendResult::kTooLarge.
+struct TooLargeMessage {
+  uint64_t bytes = 0;      // Its size as Options::message_bytes_max counts it; 0 if there is none.
+  uint64_t bytes_max = 0;  // The lower limit of the two nodes.
+  std::string text;        // Names the message, the limit and the remedy.
+};
+
 struct PeerStatus {
   NodeId node = 0;
   // True if the node is connected but not a peer. Such a node stays connected while it sends
@@ -310,6 +317,8 @@ struct PeerStatus {
   bool awaits_rdma = false;
   // True if messages use RDMA, and there has been no working gRPC link to fall back to for 5 s.
   bool lacks_grpc = false;
+  // The last such message of the past minute, unless the peer has raised its limit since.
+  TooLargeMessage too_large;
 };
 
 // The state of one endpoint. The counters start when the transport is created.

@@ -1,5 +1,7 @@
 #include "transport/transport.h"
 
+#include <sys/resource.h>
+
 #include <algorithm>
 #include <filesystem>
 #include <random>
@@ -12,6 +14,7 @@
 #include "base/anonymous_memory.h"
 #include "base/check.h"
 #include "base/cluster_log.h"
+#include "base/container_memory.h"
 #include "base/log.h"
 #include "base/monotonic.h"
 #include "base/mutex.h"
@@ -182,6 +185,17 @@ PayloadCompressor::Hash PayloadHash() {
   return [](absl::string_view bytes) { return PayloadCompressor::DefaultHash(bytes) % 4096; };
 }
 
+// Returns the limit for messages that the memory allows. A received message exists in the
+// transport, in the Raft's log, and in the Raft's write to its disk. Up to 256 MiB, one message may
+// exceed memory_bytes_max.
+uint32_t MessageBytesMax(const Options& options) {
+  rlimit address_space = {RLIM_INFINITY, RLIM_INFINITY};
+  getrlimit(RLIMIT_AS, &address_space);
+  return static_cast<uint32_t>(std::min<uint64_t>(
+      {options.message_bytes_max, ContainerMemoryBytes() / 3, address_space.rlim_cur / 3,
+       std::max<uint64_t>(options.memory_bytes_max_or_default(), 256 << 20)}));
+}
+
 }  // namespace
 
 // A Node with the sockets and NICs of this machine. Thread-safe.
@@ -245,6 +259,7 @@ absl::StatusOr<std::unique_ptr<Transport>> Transport::Create(const Options& opti
   own.log_sink = ClusterLogSink(options.node_id, options.cluster_id, options.log_sink);
   const LogScope log(own.node_id, &own.log_sink);
   if (absl::Status status = CheckOptions(own); !status.ok()) return status;
+  own.message_bytes_max = MessageBytesMax(own);
   own.memory_bytes_max = own.memory_bytes_max_or_default();
   absl::StatusOr<Links> links = MakeLinks(own);
   if (!links.ok()) return links.status();

@@ -86,7 +86,7 @@ using MemoryCharge = std::shared_ptr<void>;
 //
 // Guarantees (docs/architecture.md has the full list):
 // - Messages of one group that are sent to one node in one lane arrive in order, unchanged, and at
-//   most once. Only a receiver that sets Options::merge_runs gets some of them merged.
+//   most once. Only Options::merge_runs and Options::flow_rules change appends.
 // - Every accepted message is accounted for (see Ledger), and OnUnreachable reports losses.
 // - A slow receiver causes back-pressure, not losses.
 class Transport {
@@ -196,7 +196,7 @@ class Transport {
   // --- Messages ---
 
   // Sends a message of `group` to `node`. Never blocks and never throws. Allocates no memory in the
-  // steady state, and takes no lock inside a callback.
+  // steady state. Takes no lock inside a callback, except briefly with Options::flow_rules.
   //
   // kAccepted means that the message was queued. Messages that are lost afterwards are reported by
   // RaftHandler::OnUnreachable. `hold` determines who owns the bytes of the message (see Hold).
@@ -259,7 +259,7 @@ class Transport {
   // handles it.
   //
   // `node` receives one snapshot at a time for each group and message.to. While it has one, it
-  // refuses a snapshot with a lower term. Otherwise the earlier transfer ends with kServerError. If
+  // refuses a snapshot with a lower term. Otherwise the earlier transfer fails. If
   // the new snapshot is the same, it continues where the earlier one has ended
   // (RaftHandler::OnSnapshotResumed). Two snapshots are the same if all fields of their messages
   // except `from` and `term` are equal. If their contents differ, the new transfer fails once.
@@ -268,9 +268,8 @@ class Transport {
   // after the sender has ended. So do not cancel a snapshot because the leader steps down: the next
   // leader can continue it. `message` has at most 3 KiB.
   //
-  // Report only the result of the latest snapshot for `node` and `group` to the Raft. A Raft like
-  // etcd's takes an older result for that of the running snapshot, and sends another one. That
-  // makes the running one fail, whose result causes the next, so the follower may never catch up.
+  // A snapshot ends with kSuperseded if a later one was started for the same `node`, `group` and
+  // message.to. Report all other results to the Raft.
   CallId SendSnapshot(NodeId node, GroupId group, const MessageView& message,
                       std::unique_ptr<ContentReader> content, absl::Time deadline, CallDone done,
                       ContentTimeouts timeouts = {});

@@ -159,7 +159,8 @@ enum {
   HAWSER_CALL_UNAVAILABLE = 5,       /* The link was lost. The call may have been executed. */
   HAWSER_CALL_DEADLINE_EXCEEDED = 6, /* There was no response within timeout_ms. */
   HAWSER_CALL_CANCELLED = 7,
-  HAWSER_CALL_NOT_SENT = 8, /* The call was not executed. */
+  HAWSER_CALL_NOT_SENT = 8,   /* The call was not executed. */
+  HAWSER_CALL_SUPERSEDED = 9, /* A later snapshot has replaced this one. Do not report it. */
 };
 
 /* The order of calls. Calls of one lane to one node arrive in the order in which they were sent.
@@ -460,8 +461,7 @@ int64_t hawser_send(hawser_node* node, void* records, size_t bytes);
  *
  * The record of a snapshot has no snapshot data. The snapshot arrives as a HAWSER_SNAPSHOT_FILE,
  * for which the peer needs the option snapshot_directory. Its response has no tag and no data
- * except the text of an error. Report only the result of the latest snapshot for a node to the
- * Raft, which otherwise replaces the running one repeatedly.
+ * except the text of an error. Report each result except HAWSER_CALL_SUPERSEDED to the Raft.
  *
  * A successful response to a snapshot, like HAWSER_SNAPSHOT_HANDLED, means that the peer has it,
  * but not that it is installed. Ask the peer with a call before reporting success to the Raft

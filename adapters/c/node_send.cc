@@ -16,7 +16,8 @@ namespace hawser {
 namespace {
 
 static_assert(HAWSER_MALFORMED == static_cast<int>(SendResult::kMalformed), "the same numbers");
-static_assert(HAWSER_CALL_NOT_SENT == static_cast<int>(CallStatus::kNotSent), "the same numbers");
+static_assert(HAWSER_CALL_SUPERSEDED == static_cast<int>(CallStatus::kSuperseded),
+              "the same numbers");
 static_assert(HAWSER_REASON_DRAINED == static_cast<int>(CloseReason::kDrained), "the same numbers");
 static_assert(sizeof(hawser_message) == 112 && sizeof(hawser_event) == 40 &&
                   sizeof(hawser_call) == 64,

@@ -138,6 +138,13 @@ func (o Options) WithMergeRuns(value bool) Options {
 	return o.with("merge_runs", strconv.FormatBool(value))
 }
 
+// WithFlowRules sets flow_rules. For Rafts that replicate as etcd-raft does: Send cuts an append
+// that exceeds the limits, and leaves out the entries that the follower has, that are on their way,
+// or that it would reject (docs/plug_in.md, "Flow rules").
+func (o Options) WithFlowRules(value bool) Options {
+	return o.with("flow_rules", strconv.FormatBool(value))
+}
+
 // WithRecordDirectory sets record_directory. An existing directory in which all frames of all links
 // are recorded, in plain text (docs/troubleshooting.md).
 func (o Options) WithRecordDirectory(path string) Options {

@@ -21,6 +21,7 @@
 #include <iterator>
 #include <map>
 #include <memory>
+#include <new>
 #include <optional>
 #include <set>
 #include <string>
@@ -86,7 +87,7 @@ class RaftNetwork : private RaftHandler {
 
   // Starts the transport. `addresses` has "host:port" of each known member, and can have this node.
   // `removed` is what removed() has returned before a restart.
-  // Unless the Raft has `wake`, LoopMode::kThread becomes kShared.
+  // Sets flow_rules. Unless the Raft has `wake`, LoopMode::kThread becomes kShared.
   // Errors: those of Transport::Create, SetPeerOnDemand and Start.
   absl::Status Start(Options options, const std::map<NodeId, std::string>& addresses,
                      const std::set<NodeId>& removed = {}) {
@@ -95,6 +96,7 @@ class RaftNetwork : private RaftHandler {
     if (options.loop_mode == LoopMode::kThread && !raft_.wake) {
       options.loop_mode = LoopMode::kShared;
     }
+    options.flow_rules = true;
     options_ = std::move(options);
     auto transport = Transport::Create(options_, this);
     if (!transport.ok()) return transport.status();
@@ -166,11 +168,11 @@ class RaftNetwork : private RaftHandler {
   // If this member has been removed, also waits up to 5 s until its last messages have arrived.
   void Deliver(std::chrono::nanoseconds patience = {}) {
     Arrivals arrivals = inbox_.Take(patience);
-    for (const raft_network_internal::SnapshotResult& result : arrivals.results) {
-      if (snapshots_.OnResult(result)) raft_.report_snapshot(result.node, result.succeeded);
+    for (const auto& [node, result] : arrivals.results) {
+      if (!result.succeeded) snapshots_.LogFailure(node, result.error);
+      raft_.report_snapshot(node, result.succeeded);
     }
     for (const NodeId node : arrivals.unreachable) raft_.report_unreachable(node);
-    if (sender_.has_value()) sender_->gaps().OnRound();
     for (OwnedMessage& each : arrivals.messages) {
       const OwnedMessage message = std::move(each);  // Releases its memory after the step.
       Step(message.view());
@@ -266,13 +268,23 @@ class RaftNetwork : private RaftHandler {
   }
 
   void Step(const MessageView& view) {
-    std::optional<Message> message = Conversion::Read(view);
+    std::optional<Message> message;
+#ifdef __cpp_exceptions
+    // The transport has seen memory for this copy, but the application can have used it since.
+    try {
+      message = Conversion::Read(view);
+    } catch (const std::bad_alloc&) {
+      return warnings_.Repeat("memory", absl::StrCat("a message of member ", view.from,
+                                                     " is dropped, because there is no memory"));
+    }
+#else
+    message = Conversion::Read(view);
+#endif
     if (!message.has_value()) {
       return warnings_.Repeat("further fields",
                               absl::StrCat("a message of member ", view.from, " is dropped, ",
                                            "because it has a field that this node cannot read"));
     }
-    sender_->gaps().OnReceived(view);
     raft_.step(*std::move(message));
   }
 

@@ -54,6 +54,9 @@ void AddProblemsOf(const Node& node, const Stream& stream, absl::Time now,
   }
   if (stream.down_ms() >= kDrainForgottenMs) add(Problem::About::kDrain, DrainText(stream));
   if (stream.stalled()) add(Problem::About::kStream, "acknowledges nothing");
+  if (stream.too_large_bytes() != 0) {
+    add(Problem::About::kStream, absl::StrCat("misses a message: ", stream.too_large_text()));
+  }
   if (stream.lacks_grpc()) {
     add(Problem::About::kStream,
         "has no working gRPC link, so a failure of RDMA would stop the stream");

@@ -299,6 +299,9 @@ void FillStream(const PeerStatus& peer, Stream* stream) {
   stream->set_fallen_back(peer.fallen_back);
   stream->set_awaits_rdma(peer.awaits_rdma);
   stream->set_lacks_grpc(peer.lacks_grpc);
+  stream->set_too_large_bytes(peer.too_large.bytes);
+  stream->set_too_large_bytes_max(peer.too_large.bytes_max);
+  stream->set_too_large_text(peer.too_large.text);
   stream->set_entries_acknowledged(peer.entries_acknowledged);
   stream->set_down_ms(peer.down_ms);
   stream->set_silent_ms(peer.silent_ms);
@@ -338,7 +341,7 @@ std::string StateKey(const PeerStatus& peer) {
   absl::StrAppend(&key, peer.ledger.lost_total().messages, " ", peer.connects, " ",
                   peer.disconnects, " ", peer.switches, " ", peer.fallbacks, " ",
                   DrainStateName(peer.drain), " ", peer.draining_there, " ", peer.stalled, " ",
-                  peer.fallen_back, " ", peer.lacks_grpc);
+                  peer.fallen_back, " ", peer.lacks_grpc, " ", peer.too_large.bytes != 0);
   return key;
 }
 

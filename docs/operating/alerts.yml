@@ -140,6 +140,15 @@ groups:
             {{ with printf "hawser_member_info{instance=%q, node=%q}" $labels.instance $labels.peer | query -}}
             {{ first . | label "name" }}{{ else }}{{ $labels.peer }}{{ end }}
           runbook_url: https://example.com/hawser/runbook.md#hawsermessageslost
+      - alert: HawserMessageTooLarge
+        expr: hawser_too_large_message_bytes > 0
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            {{ $labels.instance }} cannot send a message of {{ $value | humanize1024 }}B to node {{ $labels.peer }}; the limit is
+            {{ with printf "hawser_too_large_limit_bytes{instance=%q, peer=%q}" $labels.instance $labels.peer | query -}}
+            {{ first . | value | humanize1024 }}B{{ end }}. Raise message_bytes_max or the memory of the node with the lower limit.
+          runbook_url: https://example.com/hawser/runbook.md#hawsermessagetoolarge
       # Longer than the range, so that a follower which catches up after a restart does not count.
       - alert: HawserQueueFull
         expr: increase(hawser_messages_refused_total{reason=~"queue_.*"}[1m]) > 0

@@ -276,6 +276,18 @@ TEST_F(StatusPageTest, LostGrpcLinkIsAProblemAndAMetric) {
   EXPECT_EQ(Count(Get("/metrics").body, "hawser_stream_lacks_grpc{peer=\"2\"} 1"), 1);
 }
 
+TEST_F(StatusPageTest, MessageAboveALimitIsAProblemAndAMetric) {
+  Stream* const stream = list_.mutable_streams(0);
+  stream->set_too_large_bytes(300);
+  stream->set_too_large_bytes_max(200);
+  stream->set_too_large_text("raise the limit");
+  for (const char* path : {"/", "/health"}) {
+    EXPECT_EQ(Count(Get(path).body, "peer 2 misses a message: raise the limit"), 1) << path;
+  }
+  EXPECT_EQ(Count(Get("/metrics").body, "hawser_too_large_message_bytes{peer=\"2\"} 300"), 1);
+  EXPECT_EQ(Count(Get("/metrics").body, "hawser_too_large_limit_bytes{peer=\"2\"} 200"), 1);
+}
+
 TEST_F(StatusPageTest, BusiestGroupsAreShownOnlyIfThereAreSeveral) {
   TransportStatus status;
   status.node = 1;

@@ -48,6 +48,7 @@ TEST(StreamProtoTest, EveryFieldOfAStreamIsFilled) {
   peer.rdma_text = "no device";
   peer.rdma_paths.push_back({"10.1.0.1", "10.1.0.7:18515", true, "cut", 3});
   peer.rdma_emulated = peer.fallen_back = peer.awaits_rdma = peer.lacks_grpc = true;
+  peer.too_large = {300, 200, "raise it"};
   peer.last_fallback = {1, hawser::LinkKind::kGrpc, 2, 3, 4, "words"};
   peer.link_since_ms = peer.incarnation = peer.receive_epoch = 5;
   peer.ledger.accepted = {9, 90};

@@ -101,18 +101,16 @@ TEST_P(PromisesTest, StopDeliversAcceptedMessagesAndRestartedNodeReturns) {
   ExpectExchange(&a_, &b_);
 }
 
-TEST_P(PromisesTest, MessageOverLimitOfPeerIsReportedAndOthersArrive) {
+TEST_P(PromisesTest, MessageOverLimitOfPeerIsRefusedAndOthersArrive) {
   b_.options.message_bytes_max = 64 * 1024;
   Connect();
   const int64_t bytes_max = a_.transport->PayloadBytesMax(2, 1);
   ASSERT_LT(bytes_max, 64 * 1024);
-  a_.transport->Send(2, 1, TestAppend(1, std::string(70000, 'x')).view());
+  EXPECT_EQ(a_.transport->Send(2, 1, TestAppend(1, std::string(bytes_max + 1, 'x')).view()),
+            SendResult::kTooLarge);
   a_.transport->Send(2, 2, TestAppend(2, std::string(bytes_max, 'x')).view());
-  ASSERT_TRUE(a_.WaitFor([](const Recorded& seen) { return seen.lost == 1; }));
-  EXPECT_EQ(a_.Seen().reports[0].messages(LossReason::kOverPeerLimit), 1u);
   ASSERT_TRUE(b_.WaitFor([](const Recorded& seen) { return seen.messages.size() == 1; }));
   EXPECT_EQ(b_.Seen().messages[0].index, 2u);
-  a_.Forget();
   ExpectUndisturbed();
 }
 

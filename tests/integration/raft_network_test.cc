@@ -527,7 +527,7 @@ TEST(RaftNetworkTest, MessagesThatCanNeverBeSentAreLoggedWithTheirReason) {
   for (int i = 0; i < 101; ++i) a.network.Send(messages);
   for (const char* text :
        {"type 30 (unknown) for member 2 cannot be sent: etcd-raft has no such",
-        "the type of an entry is above 254", "it exceeds message_bytes_max",
+        "the type of an entry is above 254", "because this node allows 262144 bytes",
         "member 9 cannot be sent: that member has no address", "it has a snapshot"}) {
     EXPECT_EQ(a.LinesWith(text), 2) << text;
   }

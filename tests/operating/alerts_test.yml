@@ -186,6 +186,21 @@ tests:
             exp_annotations:
               summary: "Node 3 of c is not connected to 2 of its peers"
               runbook_url: https://example.com/hawser/runbook.md#hawserpeerdown
+  - interval: 15s
+    input_series:
+      - {series: 'hawser_too_large_message_bytes{instance="a", peer="2"}', values: '0x4 314572800x4'}
+      - {series: 'hawser_too_large_limit_bytes{instance="a", peer="2"}', values: '0x4 268435456x4'}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: HawserMessageTooLarge, exp_alerts: []}
+      - eval_time: 2m
+        alertname: HawserMessageTooLarge
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a, peer: 2}
+            exp_annotations:
+              summary: >-
+                a cannot send a message of 300MiB to node 2; the limit is 256MiB.
+                Raise message_bytes_max or the memory of the node with the lower limit.
+              runbook_url: https://example.com/hawser/runbook.md#hawsermessagetoolarge
   # A follower that catches up after a restart fills the queue for a moment. A slow one keeps it full.
   - interval: 15s
     input_series:

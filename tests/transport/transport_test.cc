@@ -104,6 +104,19 @@ TEST_F(TransportTest, MessageCountsWithItsPayloadAndAFixedOverhead) {
   EXPECT_EQ(send(100000 - 224 - 42 + 1), SendResult::kTooLarge);
 }
 
+TEST_F(TransportTest, LimitOfMessagesFollowsTheMemory) {
+  const auto payload_bytes_max = [&](uint64_t memory_bytes_max) {
+    Options options = GoodOptions();
+    options.memory_bytes_max = memory_bytes_max;
+    Create(options);
+    return transport_->PayloadBytesMax(2, 1) + 224 + 42;
+  };
+  const auto third = static_cast<int64_t>(GoodOptions().memory_bytes_max_or_default() / 3);
+  EXPECT_EQ(payload_bytes_max(0), std::min<int64_t>(third, (int64_t{2048} << 20) - (512 << 10)));
+  EXPECT_EQ(payload_bytes_max(300 << 20), std::min<int64_t>(third, 300 << 20));
+  EXPECT_EQ(payload_bytes_max(16 << 20), std::min<int64_t>(third, 256 << 20));
+}
+
 TEST_F(TransportTest, InvalidOptionsAreRejected) {
   const auto create = [&](void (*change)(Options*)) {
     Options options = GoodOptions();

@@ -17,17 +17,6 @@ _METHOD = re.compile(r"  [\w:<>]+ \w+\(.*")
 _CONSTANTS = {"kKiB": 1 << 10, "kMiB": 1 << 20, "kTiB": 1 << 40}
 _BINARY_UNITS = (("PiB", 50), ("TiB", 40), ("GiB", 30), ("MiB", 20), ("KiB", 10))
 
-# New options are appended to the struct, behind its last section. This is the topic of each.
-_LATER_SECTION = "Later options"
-_TOPICS = {
-    "Authentication and encryption": ("tls_optional", "tls_versions", "tls_cipher_suites"),
-    "Operation": ("compression", "merge_runs"),
-    "RDMA": ("rdma_traffic_class",),
-    "Sizes": ("memory_bytes_max",),
-    "Queues and windows of each peer": ("queue_delay_us",),
-    "Peers and elections": ("peer_silent_ms", "peer_idle_ms", "fast_election", "peer_suspect_ms"),
-}
-
 # The default and the meaning of the options that are no members of a struct of the C++ API.
 _ONLY_IN_C = {
     "endpoints": ("empty", "The names under which other nodes can call this node. Go sets them "
@@ -84,8 +73,6 @@ def options_of(header: str, struct: str) -> list[Option]:
             comment = ""
         elif line:
             raise ValueError(f"{struct} has a line that is no option: {line}")
-        elif options and options[-1].section == section:
-            section = _LATER_SECTION
     if not options:
         raise ValueError(f"there is no struct {struct}")
     return options
@@ -209,22 +196,9 @@ def _tables(options: list[Option], limits: dict[str, str], read: Read, in_c: boo
     return text + "\n"
 
 
-def _by_topic(options: list[Option]) -> list[Option]:
-    """Moves each later option to the section of its topic. Raises ValueError if it has none."""
-    topics = {name: topic for topic, names in _TOPICS.items() for name in names}
-    sections: dict[str, list[Option]] = {}
-    for option in options:
-        if option.section == _LATER_SECTION:
-            if option.name not in topics:
-                raise ValueError(f"give {option.name} a topic in tools/ci/reference_options.py")
-            option = replace(option, section=topics[option.name])
-        sections.setdefault(option.section, []).append(option)
-    return [option for section in sections.values() for option in section]
-
-
 def transport_tables(read: Read) -> str:
     options = [each for each in options_of(read(_OPTIONS), "Options") if each.type != "Tuning"]
-    return _tables(_by_topic(options), _transport_limits(read), read, in_c=True)
+    return _tables(options, _transport_limits(read), read, in_c=True)
 
 
 def tuning_tables(read: Read) -> str:

@@ -7,7 +7,7 @@
 namespace hawser {
 namespace {
 
-constexpr size_t kMessageBytesMax = size_t{512} << 20;
+constexpr size_t kMessageBytesMax = size_t{2} << 30;
 
 // Returns the largest limits that docs/reference/wire_format.md allows.
 CodecLimits WalkerLimits() {

@@ -198,32 +198,52 @@ int64_t Node::PayloadBytesMax(NodeId node, size_t entries) const {
   return overhead > bytes_max ? -1 : static_cast<int64_t>(bytes_max - overhead);
 }
 
-void Node::LogTooLarge(const MessageView& message, size_t size_bound) {
-  const uint64_t count = ++too_large_;
-  if (!LogThis(count)) return;
-  const LogScope log(options_.node_id, &options_.log_sink);
-  Log(LogLevel::kWarning,
-      absl::StrCat("a message with ", message.entries.size(), " entries and up to ", size_bound,
-                   " bytes is refused (", count, " so far): message_bytes_max is ",
-                   limits_.message_bytes_max, ", message_entries_max is ", limits_.entries_max,
-                   "; raise them on all nodes, or send smaller messages"));
+CodecLimits Node::LimitsFor(const AdmissionControl* admission) const {
+  const MessageLimits peer = admission == nullptr ? MessageLimits() : admission->link_limits();
+  return {std::min<size_t>(limits_.message_bytes_max, peer.bytes_max),
+          std::min<size_t>(limits_.entries_max, peer.entries_max)};
 }
 
-SendResult Node::Check(const MessageView& message, size_t size_bound) {
+ABSL_ATTRIBUTE_COLD void Node::ReportTooLarge(AdmissionControl* admission,
+                                              const MessageView& message, size_t size_bound) {
+  const CodecLimits limits = LimitsFor(admission);
+  const bool by_peer = limits_.Allow(message);
+  const CodecLimits& lower = by_peer ? limits : limits_;
+  const size_t entries = message.entries.size();
+  std::string text = absl::StrCat(
+      "a message with ", entries, entries == 1 ? " entry and " : " entries and ",
+      PayloadBytes(message), " bytes of payload is refused, because ",
+      by_peer ? "the peer" : "this node", " allows ", lower.message_bytes_max, " bytes and ",
+      lower.entries_max, " entries; write smaller entries, or raise message_bytes_max, ",
+      "message_entries_max or the memory of ", by_peer ? "the peer" : "this node");
+  if (const uint64_t count = ++too_large_; LogThis(count)) {
+    const LogScope log(options_.node_id, &options_.log_sink);
+    const std::string peer =
+        admission == nullptr ? "" : absl::StrCat("peer ", admission->node(), ": ");
+    Log(LogLevel::kWarning, absl::StrCat(peer, text, " (", count, " so far)"));
+  }
+  if (admission == nullptr) return;
+  admission->set_too_large({size_bound, limits.message_bytes_max, std::move(text)},
+                           clock_->NowNs());
+}
+
+bool Node::CheckSize(AdmissionControl* admission, const MessageView& message, size_t size_bound) {
+  const CodecLimits limits = LimitsFor(admission);
+  const size_t elements = std::max(message.entries.size(), message.responses.size());
+  if (elements <= limits.entries_max && size_bound <= limits.message_bytes_max) return true;
+  ReportTooLarge(admission, message, size_bound);
+  return false;
+}
+
+SendResult Node::Check(AdmissionControl* admission, const MessageView& message, size_t size_bound) {
   const bool known = static_cast<int>(message.type) < kMessageTypeCount;
   if (!known || IsLocalOnly(message.type)) return SendResult::kLocalOnlyType;
-  if (message.entries.size() > limits_.entries_max ||
-      message.responses.size() > limits_.entries_max || size_bound > limits_.message_bytes_max) {
-    LogTooLarge(message, size_bound);
-    return SendResult::kTooLarge;
-  }
+  if (!CheckSize(admission, message, size_bound)) return SendResult::kTooLarge;
   return IsEncodable(message) ? SendResult::kAccepted : SendResult::kMalformed;
 }
 
 SendResult Node::Send(NodeId node, GroupId group, const MessageView& message, Hold hold) {
-  if (ABSL_PREDICT_FALSE(core_.turn()->checks_holds())) {
-    return SendWithHoldCheck(node, group, message, hold);
-  }
+  if (has_detour_) return SendWithDetour(node, group, message, hold);
   return loop_.OnLoopThread() ? SendHere(node, group, message, hold)
                               : SendFromOutside(node, group, message, hold);
 }
@@ -249,15 +269,39 @@ ABSL_ATTRIBUTE_COLD void Node::CheckPrediction(const MessageView& message) {
       absl::StrCat("HAWSER_SELF_CHECK: appends are neither predicted nor merged, because ", cause));
 }
 
-ABSL_ATTRIBUTE_NOINLINE SendResult Node::SendWithHoldCheck(NodeId node, GroupId group,
-                                                           const MessageView& message, Hold hold) {
-  CheckPrediction(message);
+ABSL_ATTRIBUTE_NOINLINE SendResult Node::SendWithDetour(NodeId node, GroupId group,
+                                                        const MessageView& message, Hold hold) {
+  if (core_.turn()->checks_holds()) CheckPrediction(message);
   const bool checks = NeedsCheck(message, hold);
   if (checks) hold = CheckedHold(message, hold);
-  const SendResult result = loop_.OnLoopThread() ? SendHere(node, group, message, hold)
-                                                 : SendFromOutside(node, group, message, hold);
+  const SendResult result =
+      SendByRules(node, group, message, hold, [&](const MessageView& part, Hold part_hold) {
+        return loop_.OnLoopThread() ? SendHere(node, group, part, part_hold)
+                                    : SendFromOutside(node, group, part, part_hold);
+      });
   if (checks && result != SendResult::kAccepted) DropCheck(hold);
   return result;
+}
+
+SendResult Node::SendAppendParts(NodeId node, GroupId group, const MessageView& append, Hold hold,
+                                 absl::FunctionRef<SendResult(const MessageView&, Hold)> send) {
+  AdmissionControl* const admission = directory_.Find(node);
+  if (admission == nullptr) return send(append, hold);
+  const CodecLimits limits = LimitsFor(admission);
+  AppendFlow::Range rest =
+      admission->WithFlow([&](AppendFlow& flow) { return flow.OnAppend(group, append, limits); });
+  std::vector<absl::string_view> responses;
+  for (;;) {
+    const size_t end = EndOfPart(append, rest, limits);
+    const MessageView part = PartOf(append, {rest.begin, end}, &responses);
+    // The earlier parts are copied, so that the caller keeps its Hold if a later one is refused.
+    const SendResult result = send(part, end == rest.end ? hold : Hold());
+    if (result != SendResult::kAccepted) {
+      admission->WithFlow([&](AppendFlow& flow) { flow.OnRefused(group, part); });
+    }
+    if (result != SendResult::kAccepted || end == rest.end) return result;
+    rest.begin = end;
+  }
 }
 
 ABSL_ATTRIBUTE_NOINLINE SendResult Node::SendFromOutside(NodeId node, GroupId group,
@@ -289,7 +333,7 @@ ABSL_ATTRIBUTE_NOINLINE SendResult Node::SendChecked(NodeId node, GroupId group,
   AdmissionControl* const admission = directory_.Find(node);
   if (admission == nullptr) return SendResult::kUnknownPeer;
   const size_t size_bound = MessageEncoder::SizeBound(message);
-  const SendResult checked = Check(message, size_bound);
+  const SendResult checked = Check(admission, message, size_bound);
   if (checked != SendResult::kAccepted) return checked;
   const Lane lane = LaneOf(message.type, size_bound);
   if (way == Way::kInbox && loop_.WriteDuringSleep(admission, lane, group, message, hold)) {

@@ -31,6 +31,7 @@
 #include "transport/status.h"
 #include "transport/stream/admission_control.h"
 #include "transport/stream/backlog.h"
+#include "transport/transfers/latest_snapshots.h"
 #include "transport/transfers/transfer_table.h"
 
 namespace hawser {
@@ -206,15 +207,31 @@ class Node final {
   bool NeedsCheck(const MessageView& message, Hold hold) {
     return core_.turn()->checks_holds() && !hold.empty() && limits_.Allow(message);
   }
-  // Returns kAccepted, or why `message` cannot be sent to any node.
-  SendResult Check(const MessageView& message, size_t size_bound);
-  void LogTooLarge(const MessageView& message, size_t size_bound);
+  // Returns the limits of this node and of the links to a peer. `admission` can be null.
+  CodecLimits LimitsFor(const AdmissionControl* admission) const;
+  // Returns kAccepted, or why `message` cannot be sent to a peer, whatever its queues contain.
+  SendResult Check(AdmissionControl* admission, const MessageView& message, size_t size_bound);
+  // Returns false and notifies the operator if `message` exceeds LimitsFor(admission).
+  bool CheckSize(AdmissionControl* admission, const MessageView& message, size_t size_bound);
+  void ReportTooLarge(AdmissionControl* admission, const MessageView& message, size_t size_bound);
   // With HAWSER_SELF_CHECK, warns once if a field that is set by mistake prevents the prediction of
   // appends.
   void CheckPrediction(const MessageView& message);
-  // Implement Send and SendBatch with HAWSER_SELF_CHECK.
-  SendResult SendWithHoldCheck(NodeId node, GroupId group, const MessageView& message, Hold hold);
+  // Implements Send with HAWSER_SELF_CHECK or Options::flow_rules.
+  SendResult SendWithDetour(NodeId node, GroupId group, const MessageView& message, Hold hold);
+  // Implements SendBatch with HAWSER_SELF_CHECK.
   void SendPartWithHoldChecks(absl::Span<BatchMessage> messages);
+  // Calls `send` with `message`, or with the parts of it that Options::flow_rules demands.
+  template <typename Sender>
+  SendResult SendByRules(NodeId node, GroupId group, const MessageView& message, Hold hold,
+                         Sender send) {
+    const bool has_rules = options_.flow_rules && !message.entries.empty();
+    return has_rules && message.type == MessageType::kApp
+               ? SendAppendParts(node, group, message, hold, send)
+               : send(message, hold);
+  }
+  SendResult SendAppendParts(NodeId node, GroupId group, const MessageView& append, Hold hold,
+                             absl::FunctionRef<SendResult(const MessageView&, Hold)> send);
   // Implements Send on the loop thread. Sends the message without queueing it if possible.
   SendResult SendHere(NodeId node, GroupId group, const MessageView& message, Hold hold);
   // Implement Send on other threads, and for messages that the peer cannot predict.
@@ -224,7 +241,8 @@ class Node final {
   // Implements SendBatch for so few messages that the event loop and Stop can wait for them.
   void SendPart(absl::Span<BatchMessage> messages);
   // Checks a message for the inbox, and adds a copy of it to `batch`.
-  SendResult AddToBatch(const BatchMessage& message, MessageList* batch);
+  SendResult AddToBatch(NodeId node, GroupId group, const MessageView& message, Hold hold,
+                        MessageList* batch);
   // Records a message that was sent without being queued.
   SendResult OnSent() {
     loop_.set_unsent();
@@ -259,12 +277,14 @@ class Node final {
   LinkWaiter* const links_;
   PeerDirectory directory_;
   const std::shared_ptr<GroupCharges> charges_;
+  LatestSnapshots latest_snapshots_;
   MessagePool messages_;
   Backlog backlog_;
   Loop loop_;
   Endpoints endpoints_;
   Core core_;
   TransferTable transfers_;
+  const bool has_detour_ = options_.flow_rules || core_.turn()->checks_holds();
 
   std::atomic<State> state_{State::kNew};
   std::atomic<CallId> last_call_{0};

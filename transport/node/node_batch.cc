@@ -57,24 +57,33 @@ void Node::SendPart(absl::Span<BatchMessage> messages) {
       options_.loop_mode != LoopMode::kThread && CopiedBytes(messages) < kSlowCopyBytes;
   if (may_enter ? visit.OnLoop() : loop_.OnLoopThread()) {
     for (BatchMessage& each : messages) {
-      each.result = SendHere(each.node, each.group, each.message, each.hold);
+      const auto send = [&](const MessageView& part, Hold hold) {
+        return SendHere(each.node, each.group, part, hold);
+      };
+      each.result = SendByRules(each.node, each.group, each.message, each.hold, send);
     }
     return;
   }
   MessageList batch;
-  for (BatchMessage& each : messages) each.result = AddToBatch(each, &batch);
+  for (BatchMessage& each : messages) {
+    const auto add = [&](const MessageView& part, Hold hold) {
+      return AddToBatch(each.node, each.group, part, hold, &batch);
+    };
+    each.result = SendByRules(each.node, each.group, each.message, each.hold, add);
+  }
   if (!batch.empty()) loop_.Submit(batch.front(), batch.back());
 }
 
-SendResult Node::AddToBatch(const BatchMessage& message, MessageList* batch) {
-  AdmissionControl* const admission = directory_.Find(message.node);
+SendResult Node::AddToBatch(NodeId node, GroupId group, const MessageView& message, Hold hold,
+                            MessageList* batch) {
+  AdmissionControl* const admission = directory_.Find(node);
   if (admission == nullptr) return SendResult::kUnknownPeer;
-  const size_t size_bound = MessageEncoder::SizeBound(message.message);
-  const SendResult checked = Check(message.message, size_bound);
+  const size_t size_bound = MessageEncoder::SizeBound(message);
+  const SendResult checked = Check(admission, message, size_bound);
   if (checked != SendResult::kAccepted) return checked;
-  Sending sending = {message.group, LaneOf(message.message.type, size_bound)};
+  Sending sending = {group, LaneOf(message.type, size_bound)};
   sending.batch = batch;
-  return Queue(admission, sending, message.message, message.hold, /*on_loop_thread=*/false);
+  return Queue(admission, sending, message, hold, /*on_loop_thread=*/false);
 }
 
 }  // namespace hawser

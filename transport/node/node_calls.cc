@@ -89,18 +89,19 @@ CallId Node::Call(NodeId node, absl::string_view endpoint, absl::string_view req
     Refuse({}, std::move(done), "the name of an endpoint must have 1 to 64 bytes");
     return id;
   }
-  if (!limits_.Allow(message)) {
+  const size_t size_bound = MessageEncoder::SizeBound(message);
+  if (!CheckSize(directory_.Find(node), message, size_bound)) {
     Refuse({}, std::move(done), SendResult::kTooLarge);
     return id;
   }
-  lane = LaneForBytes(lane, MessageEncoder::SizeBound(message));
+  lane = LaneForBytes(lane, size_bound);
   return StartCall(node, {/*group=*/0, lane, CallRole::kCall, AdmissionControl::Kind::kCall},
                    message, {}, deadline_ns, std::move(done));
 }
 
 CallId Node::CallAppend(NodeId node, GroupId group, const MessageView& message, Hold hold,
                         int64_t deadline_ns, CallDone done) {
-  SendResult checked = Check(message, MessageEncoder::SizeBound(message));
+  SendResult checked = Check(directory_.Find(node), message, MessageEncoder::SizeBound(message));
   if (checked == SendResult::kAccepted && message.type != MessageType::kApp) {
     checked = SendResult::kMalformed;
   }
@@ -173,6 +174,7 @@ CallId Node::SendSnapshot(NodeId node, GroupId group, const MessageView& message
                           std::unique_ptr<ContentReader> content, int64_t deadline_ns,
                           CallDone done, ContentTimeouts timeouts) {
   const CallId call = ++last_call_;
+  done = latest_snapshots_.Begin({node, group, message.to}, call, std::move(done));
   const bool valid = message.type == MessageType::kSnap && IsEncodable(message);
   if (!valid || RaftpbSize(message) > kRequestBytesMax) {
     Refuse({}, std::move(done), "the message must be a MsgSnap of at most 3 KiB");

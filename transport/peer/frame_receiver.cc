@@ -42,6 +42,14 @@ bool IsAppendInFrame(const MessageView& message, const MessageDecoder& decoder) 
   return message.type == MessageType::kApp && !message.entries.empty() && !decoder.has_joined();
 }
 
+// Returns true if the application can copy a message of `bytes` bytes. In most languages, a failed
+// allocation ends the process. The headroom of large blocks covers smaller messages.
+bool HasMemoryForCopy(size_t bytes) {
+  if (bytes < kHeadroomBytes / 2 || CanMapMemory(bytes)) return true;
+  ReleaseIdleBlocks(/*idle_ns=*/0);
+  return CanMapMemory(bytes);
+}
+
 // Returns a Lease on `buffer`, which can be null.
 ABSL_ATTRIBUTE_ALWAYS_INLINE inline Lease LeaseOn(ReceiveBuffer* buffer) {
   return buffer == nullptr ? Lease() : Lease::Borrow(buffer);
@@ -49,21 +57,22 @@ ABSL_ATTRIBUTE_ALWAYS_INLINE inline Lease LeaseOn(ReceiveBuffer* buffer) {
 
 }  // namespace
 
-FrameReceiver::FrameReceiver(Turn* turn, NodeId node, const CodecLimits& limits,
-                             std::shared_ptr<LeaseAccount> leases,
-                             std::shared_ptr<MemoryBudget> budget, RaftHandler* handler,
+FrameReceiver::FrameReceiver(Turn* turn, AdmissionControl* admission, const CodecLimits& limits,
+                             std::shared_ptr<LeaseAccount> leases, RaftHandler* handler,
                              CallTable* calls)
     : turn_(turn),
-      node_(node),
+      admission_(admission),
+      node_(admission->node()),
       message_bytes_max_(limits.message_bytes_max),
       merge_runs_(turn->options().merge_runs),
+      flow_rules_(turn->options().flow_rules),
       leases_(std::move(leases)),
       handler_(handler),
       calls_(calls),
       decoders_{MessageDecoder(limits), MessageDecoder(limits), MessageDecoder(limits)},
       run_(limits),
       limit_(turn->options().message_bytes_max, &CanMapMemory),
-      budget_(std::move(budget)) {}
+      budget_(admission->budget()) {}
 
 bool FrameReceiver::has_fragments() const {
   return std::any_of(joiners_.begin(), joiners_.end(),
@@ -87,10 +96,29 @@ ABSL_ATTRIBUTE_HOT CloseReason FrameReceiver::Receive(const FrameHeader& header,
   return reason;
 }
 
+ABSL_ATTRIBUTE_NOINLINE void FrameReceiver::NoteFlow(const DecodedMessage& decoded) {
+  const GroupId group = decoded.group;
+  const MessageView& message = decoded.message;
+  if (message.type == MessageType::kAppResp) {
+    admission_->WithFlow([&](AppendFlow& flow) { flow.OnResponse(group, message); });
+  } else if (merge_runs_) {
+    admission_->WithFlow([&](AppendFlow& flow) { flow.OnReceived(group, message); });
+  }
+}
+
+bool FrameReceiver::BeginRun() {
+  const auto allows = [this](const AppendFlow& flow) {
+    return flow.MayBeginRun(decoded_.group, decoded_.message);
+  };
+  const bool asks = flow_rules_ && decoded_.message.type == MessageType::kApp;
+  return (!asks || admission_->WithFlow(allows)) && run_.Begin(decoded_);
+}
+
 ABSL_ATTRIBUTE_ALWAYS_INLINE inline CloseReason FrameReceiver::DeliverPlain(
     const DecodedMessage& decoded, Tally originals, ReceiveBuffer* buffer) {
   if (!turn_->BeforeMessage()) return CloseReason::kLocalStop;
   received_.Add(originals);
+  if (flow_rules_) NoteFlow(decoded);
   handler_->OnMessage(node_, decoded.group, decoded.message, LeaseOn(buffer));
   return turn_->message_rejected() ? CloseReason::kResourceExhausted : CloseReason::kNone;
 }
@@ -176,7 +204,7 @@ ABSL_ATTRIBUTE_NOINLINE CloseReason FrameReceiver::ReceiveRuns(const FrameHeader
     body.remove_prefix(decoded_.bytes);
     if (!run_.empty() && run_.Continue(decoded_)) continue;
     CloseReason reason = DeliverRun(header.lane, buffer, copy_all);
-    if (reason == CloseReason::kNone && !run_.Begin(decoded_)) {
+    if (reason == CloseReason::kNone && !BeginRun()) {
       reason = DeliverOrCopy(&decoded_, header.lane, buffer, copy_all);
     }
     if (reason != CloseReason::kNone) return reason;
@@ -230,6 +258,7 @@ CloseReason FrameReceiver::DeliverJoined(Lane lane) {
   MessageDecoder& decoder = decoders_[static_cast<int>(lane)];
   absl::string_view message;
   const Lease block(joiners_[static_cast<int>(lane)].Take(&message));
+  if (!HasMemoryForCopy(message.size())) return CloseReason::kResourceExhausted;
   DecodedMessage decoded;
   if (decoder.Decode(message, &decoded) != DecodeError::kNone || decoded.bytes != message.size()) {
     return CloseReason::kBadMessage;

@@ -19,6 +19,7 @@
 #include "transport/peer/call_table.h"
 #include "transport/peer/receive_limit.h"
 #include "transport/raft_handler.h"
+#include "transport/stream/admission_control.h"
 #include "transport/stream/message_run.h"
 #include "transport/stream/turn.h"
 #include "transport/types.h"
@@ -37,11 +38,10 @@ namespace hawser {
 // Each Peer has one instance. Loop thread only.
 class FrameReceiver {
  public:
-  // Receives the frames of `node`. `leases` counts the memory that the application keeps, and
-  // `budget` the history. All pointers must outlive the FrameReceiver.
-  FrameReceiver(Turn* turn, NodeId node, const CodecLimits& limits,
-                std::shared_ptr<LeaseAccount> leases, std::shared_ptr<MemoryBudget> budget,
-                RaftHandler* handler, CallTable* calls);
+  // Receives the frames of the node of `admission`. `leases` counts the memory that the application
+  // keeps. All pointers must outlive the FrameReceiver.
+  FrameReceiver(Turn* turn, AdmissionControl* admission, const CodecLimits& limits,
+                std::shared_ptr<LeaseAccount> leases, RaftHandler* handler, CallTable* calls);
   FrameReceiver(const FrameReceiver&) = delete;
   FrameReceiver& operator=(const FrameReceiver&) = delete;
 
@@ -108,11 +108,17 @@ class FrameReceiver {
                             bool copy_all);
   // Delivers the messages in `run_` as one, and clears it. Does nothing if it is empty.
   CloseReason DeliverRun(Lane lane, ReceiveBuffer* buffer, bool copy_all);
+  // Returns true if `decoded_` has begun a run.
+  bool BeginRun();
+  // Shows a message that is about to be delivered to the flow rules.
+  void NoteFlow(const DecodedMessage& decoded);
 
   Turn* const turn_;
+  AdmissionControl* const admission_;
   const NodeId node_;
   const uint64_t message_bytes_max_;
   const bool merge_runs_;
+  const bool flow_rules_;
   const std::shared_ptr<LeaseAccount> leases_;
   RaftHandler* const handler_;
   CallTable* const calls_;

@@ -2,6 +2,7 @@
 // those whose payload the link reads where it is.
 
 #include <algorithm>
+#include <utility>
 
 #include "absl/container/fixed_array.h"
 #include "base/little_endian.h"
@@ -70,7 +71,8 @@ bool FrameSender::CanGather(const MessageView& view, uint64_t payload_bytes) con
 
 bool FrameSender::RingTakesFragments(Lane lane, size_t bytes) const {
   if (lane != Lane::kAppend || stream_->closed() || frames().kind() != LinkKind::kRdma ||
-      !outbox_->empty() || !frames().writable() || IsPeerStricter()) {
+      !outbox_->empty() || !frames().writable() || IsPeerStricter() ||
+      bytes > remote().message_bytes_max) {
     return false;
   }
   const size_t frame_bytes = FrameBytesMax(lane);
@@ -119,7 +121,7 @@ void FrameSender::SendFragment(QueuedMessage* message, size_t room, bool whole,
   FrameHeader header;
   header.type = whole ? FrameType::kData : FrameType::kFragment;
   header.lane = lane;
-  header.count = whole ? 1 : fragments.next++;
+  header.count = whole ? 1 : std::exchange(fragments.next, NextFragment(fragments.next));
   header.first = header.count == 0;
   header.sequence = frames().send().Next();
   const auto left = static_cast<uint32_t>(fragments.left);

@@ -146,6 +146,7 @@ void Outbox::LoseAllQueued(LossReason reason) {
     while (queue_.front(lane) != nullptr) LoseFront(lane, reason);
   }
   outage_ = Outage();
+  admission_->WithFlow([](AppendFlow& flow) { flow.OnLoss(); });
 }
 
 void Outbox::LoseCalls(LossReason reason) {
@@ -228,6 +229,7 @@ void Outbox::KeepNewestUrgent() {
 
 bool Outbox::ReportLosses() {
   if (!outage_.open) return false;
+  admission_->WithFlow([](AppendFlow& flow) { flow.OnLoss(); });
   // The Holds of lost messages are released before the loss is reported.
   shared_->ReleaseHolds();
   const Outage outage = std::exchange(outage_, Outage());

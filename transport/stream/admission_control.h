@@ -11,11 +11,15 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/clock.h"
+#include "base/mutex.h"
 #include "transport/lane.h"
 #include "transport/memory/memory_budget.h"
 #include "transport/memory/message_pool.h"
 #include "transport/options.h"
 #include "transport/send_result.h"
+#include "transport/status.h"
+#include "transport/stream/append_flow.h"
 #include "transport/stream/epoch_numbers.h"
 #include "transport/types.h"
 
@@ -228,7 +232,31 @@ class AdmissionControl {
 
   // Returns the limits of the peer's last links. Any thread.
   MessageLimits peer_limits() const { return peer_limits_.load(std::memory_order_relaxed); }
-  void set_peer_limits(MessageLimits limits) { peer_limits_.store(limits); }
+  // Returns the limits of the peer's links, or no limits if it has none. Any thread.
+  MessageLimits link_limits() const { return link_limits_.load(std::memory_order_relaxed); }
+  void OnLinks(MessageLimits limits) {
+    link_limits_.store(limits);
+    if (peer_limits_.exchange(limits).bytes_max < limits.bytes_max) set_too_large({}, 0);
+  }
+  void OnNoLinks() { link_limits_.store(MessageLimits()); }
+
+  // Record and return the last message that has exceeded a limit. Any thread.
+  void set_too_large(TooLargeMessage message, int64_t now_ns) {
+    MutexLock lock(&mu_);
+    too_large_ = std::move(message);
+    too_large_ns_ = now_ns;
+  }
+  TooLargeMessage too_large(int64_t now_ns) const {
+    MutexLock lock(&mu_);
+    return now_ns - too_large_ns_ < kTooLargeShownNs ? too_large_ : TooLargeMessage();
+  }
+
+  // Calls `use` with the state of Options::flow_rules, and returns its result. Any thread.
+  template <typename Use>
+  auto WithFlow(Use use) {
+    MutexLock lock(&mu_);
+    return use(flow_);
+  }
 
   NodeId node() const { return node_; }
   const std::shared_ptr<MemoryBudget>& budget() const { return budget_; }
@@ -241,6 +269,7 @@ class AdmissionControl {
   // What AddPeer and RemovePeer have last decided about the node.
   enum class Membership : uint8_t { kNone, kPeer, kRemoved };
 
+  static constexpr int64_t kTooLargeShownNs = 60'000 * kMs;
   static constexpr uint8_t kDrainingHere = 1;
   static constexpr uint8_t kDrainingThere = 2;
 
@@ -307,8 +336,14 @@ class AdmissionControl {
   std::atomic<bool> seems_idle_{false};
   std::atomic<uint32_t> removals_{0};
   std::atomic<MessageLimits> peer_limits_{MessageLimits()};
+  std::atomic<MessageLimits> link_limits_{MessageLimits()};
   std::array<Queue, kLaneCount> queues_;
   std::array<std::atomic<uint64_t>, kSendRefusalCount> refused_{};
+
+  mutable Mutex mu_;
+  AppendFlow flow_ ABSL_GUARDED_BY(mu_);
+  TooLargeMessage too_large_ ABSL_GUARDED_BY(mu_);
+  int64_t too_large_ns_ ABSL_GUARDED_BY(mu_) = 0;
 };
 
 }  // namespace hawser

@@ -55,7 +55,7 @@ class FragmentJoiner {
     char* const place = block_->data() + filled_;
     if (body.data() != place) std::memcpy(place, body.data(), body.size());
     filled_ += body.size();
-    ++next_;
+    next_ = NextFragment(next_);
     // The last fragment must complete the message, and no other fragment may.
     return header.last == complete() ? CloseReason::kNone : CloseReason::kBadFrame;
   }

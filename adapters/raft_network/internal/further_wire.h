@@ -133,15 +133,6 @@ inline void PutCompanions(ViewStorage* storage, MessageView* view) {
   view->responses = storage->companions;
 }
 
-// Removes the companions of the first `count` entries. `view` then refers to `companions`.
-inline void DropFirstCompanions(size_t count, std::vector<absl::string_view>* companions,
-                                MessageView* view) {
-  if (view->responses.size() == 1) return;
-  companions->assign(view->responses.begin() + count, view->responses.end());
-  companions->front() = view->responses.front();
-  view->responses = *companions;
-}
-
 // Moves what PutFurther has added out of `view`, which refers to `entries`.
 inline void TakeFurther(MessageView* view, std::vector<EntryView>* entries,
                         FurtherFields* further) {

@@ -8,8 +8,8 @@
 #include <chrono>
 #include <condition_variable>
 #include <cstddef>
-#include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -28,9 +28,7 @@
 namespace hawser::raft_network_internal {
 
 struct SnapshotResult {
-  NodeId node;
-  uint64_t number;  // Counts the snapshots for `node`.
-  bool succeeded;
+  bool succeeded = false;
   std::string error;
 };
 
@@ -40,7 +38,7 @@ struct ReceivedSnapshot;
 // Everything that waits for one call of Deliver.
 template <typename Message>
 struct Arrivals {
-  std::vector<SnapshotResult> results;
+  std::map<NodeId, SnapshotResult> results;
   std::set<NodeId> unreachable;
   std::vector<OwnedMessage> messages;
   size_t dropped = 0;

@@ -3,9 +3,7 @@
 
 // Passes messages other than snapshots to the transport, and handles its refusals.
 
-#include <algorithm>
 #include <cstddef>
-#include <cstdint>
 #include <deque>
 #include <utility>
 #include <vector>
@@ -13,7 +11,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "absl/types/span.h"
-#include "adapters/raft_network/internal/append_gaps.h"
 #include "adapters/raft_network/internal/further_wire.h"
 #include "adapters/raft_network/internal/members.h"
 #include "adapters/raft_network/internal/warnings.h"
@@ -30,8 +27,6 @@ class Sender {
  public:
   Sender(Transport* transport, Warnings* warnings) : transport_(transport), warnings_(warnings) {}
 
-  AppendGaps& gaps() { return gaps_; }
-
   // Begins a Ready. Forgets the messages of one that an exception has interrupted.
   void Begin() {
     batch_.clear();
@@ -47,11 +42,11 @@ class Sender {
     return storage;
   }
 
-  // Adds a message, which must stay valid until Finish. Returns false if it is too large even in
-  // parts.
-  bool Add(MessageView view) {
-    if (view.type == MessageType::kApp && gaps_.IsUseless(view)) KeepEntries(0, &view);
-    return AddInParts(view);
+  // Adds a message, which must stay valid until Finish.
+  void Add(const MessageView& view) {
+    batch_.push_back({view.to, kGroup, view, {}});
+    for (const EntryView& entry : view.entries) batch_bytes_ += entry.data.size();
+    if (batch_bytes_ >= kBatchBytes) Flush();
   }
 
   // Sends the messages that were added, and returns the members that the Raft must probe again.
@@ -70,44 +65,8 @@ class Sender {
   }
 
  private:
-  // A larger batch would save no time, and the appends after a refusal must lose their entries.
-  static constexpr int64_t kBatchBytes = 256 << 10;
-  // The transport's limits count this much for the length of a companion.
-  static constexpr size_t kLengthBytesMax = 10;
-
-  static int64_t PayloadBytes(const MessageView& view) {
-    size_t bytes = view.context.size() + view.unknown_fields.size();
-    for (const EntryView& entry : view.entries) {
-      bytes += entry.data.size() + entry.unknown_fields.size();
-    }
-    for (const absl::string_view each : view.responses) bytes += kLengthBytesMax + each.size();
-    return static_cast<int64_t>(bytes);
-  }
-
-  // Splits an append that is too large for either node, because the Raft would repeat it without
-  // end. Returns false if a part is still too large, and then leaves out the later parts.
-  bool AddInParts(MessageView view) {
-    const size_t count = view.entries.size();
-    const int64_t bytes = PayloadBytes(view);
-    const size_t elements = std::max(count, view.responses.size());
-    const bool fits = view.type != MessageType::kApp || count == 0 ||
-                      bytes <= transport_->PayloadBytesMax(view.to, elements);
-    if (fits || count == 1) {
-      batch_.push_back({view.to, kGroup, view, {}});
-      batch_bytes_ += bytes;
-      if (batch_bytes_ >= kBatchBytes) Flush();
-      return fits;
-    }
-    MessageView rest = view;
-    KeepEntries(count / 2, &view);
-    // The response to the first part of a probe makes the Raft send all the rest again.
-    if (gaps_.IsProbe(view)) return AddInParts(view);
-    rest.entries.remove_prefix(count / 2);
-    if (HasCompanions(rest)) DropFirstCompanions(count / 2, &NewStorage()->companions, &rest);
-    rest.index = view.entries.back().index;
-    rest.log_term = view.entries.back().term;
-    return AddInParts(view) && Add(rest);
-  }
+  // A larger batch would save no time.
+  static constexpr size_t kBatchBytes = 256 << 10;
 
   void Flush() {
     if (batch_.size() == 1) {
@@ -121,10 +80,9 @@ class Sender {
   }
 
   void OnResult(const MessageView& view, SendResult result) {
-    if (view.type == MessageType::kApp) {
-      gaps_.OnSent(view, result);
-      if (IsQueueFull(result)) return;
-    }
+    // The flow rules repair the gap. After a report, the Raft would fill the queue with copies.
+    const bool is_full = result == SendResult::kQueueBytes || result == SendResult::kQueueMessages;
+    if (is_full && view.type == MessageType::kApp) return;
     switch (result) {
       case SendResult::kAccepted:
         return;
@@ -132,8 +90,6 @@ class Sender {
         return Refuse(view, "that member has no address, or was removed");
       case SendResult::kLocalOnlyType:
         return Refuse(view, "etcd-raft has no such type, or uses it only within a node");
-      case SendResult::kTooLarge:
-        return Refuse(view, "it exceeds message_bytes_max or message_entries_max");
       case SendResult::kMalformed:
         return Refuse(view, "your ViewOf has set malformed fields");
       default:
@@ -143,11 +99,10 @@ class Sender {
 
   Transport* const transport_;
   Warnings* const warnings_;
-  AppendGaps gaps_;
   std::deque<ViewStorage> storages_;
   size_t storages_used_ = 0;
   std::vector<BatchMessage> batch_;
-  int64_t batch_bytes_ = 0;
+  size_t batch_bytes_ = 0;
   std::vector<NodeId> unreachable_;
 };
 

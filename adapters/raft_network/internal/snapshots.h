@@ -4,10 +4,8 @@
 // Streams the data of snapshots, which can exceed Options::message_bytes_max.
 
 #include <cstddef>
-#include <cstdint>
 #include <functional>
 #include <limits>
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -45,15 +43,15 @@ class Snapshots {
  public:
   Snapshots(Inbox<Message>* inbox, Warnings* warnings) : inbox_(inbox), warnings_(warnings) {}
 
-  // Starts to send a MsgSnap. Its result arrives in the inbox.
+  // Starts to send a MsgSnap. Its result replaces an earlier one in the inbox.
   void Send(Transport* transport, Message message) {
     auto held = std::make_unique<Message>(std::move(message));
     ViewStorage storage;
     MessageView view = Fields::ViewOf(*held, &storage.entries);
-    const auto report = [this, node = view.to, number = ++sent_[view.to]](bool succeeded,
-                                                                          std::string error) {
+    inbox_->Put([&](Arrivals<Message>& arrivals) { arrivals.results.erase(view.to); });
+    const auto report = [this, node = view.to](bool succeeded, std::string error) {
       inbox_->Put([&](Arrivals<Message>& arrivals) {
-        arrivals.results.push_back({node, number, succeeded, std::move(error)});
+        arrivals.results[node] = {succeeded, std::move(error)};
       });
     };
     const absl::Status status = Conversion<Message, Fields>::AddFurther(*held, &storage, &view);
@@ -65,19 +63,14 @@ class Snapshots {
     const Hold hold = {[](void* owned) { delete static_cast<Message*>(owned); }, held.release()};
     transport->SendSnapshot(view.to, kGroup, view, ReadMemory(data, hold), absl::InfiniteFuture(),
                             [report](const CallResult& result) {
+                              if (result.status == CallStatus::kSuperseded) return;
                               report(result.status == CallStatus::kOk, std::string(result.text));
                             });
   }
 
-  // Logs a failure, and returns true if the Raft must get `result`. The Raft would take an older
-  // result for that of the latest snapshot, and replace that one.
-  bool OnResult(const SnapshotResult& result) {
-    if (!result.succeeded) {
-      warnings_->Repeat(
-          absl::StrCat("snapshot ", result.node, " ", result.error.substr(0, 16)),
-          absl::StrCat("a snapshot for member ", result.node, " has failed: ", result.error));
-    }
-    return result.number == sent_[result.node];
+  void LogFailure(NodeId node, const std::string& error) {
+    warnings_->Repeat(absl::StrCat("snapshot ", node, " ", error.substr(0, 16)),
+                      absl::StrCat("a snapshot for member ", node, " has failed: ", error));
   }
 
   // Returns a writer that puts the complete snapshot into the inbox, or null if the snapshot would
@@ -121,7 +114,6 @@ class Snapshots {
  private:
   Inbox<Message>* const inbox_;
   Warnings* const warnings_;
-  std::map<NodeId, uint64_t> sent_;  // Counts the snapshots for each receiver.
   std::weak_ptr<ReceivedSnapshot<Message>> incoming_;
 };
 

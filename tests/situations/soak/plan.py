@@ -16,6 +16,8 @@ SHORT_PATH_STEP = 4 * ROTATION
 KIB, MIB = 1 << 10, 1 << 20
 COMMAND_BYTES_MAX = 5 * MIB
 PATH_COMMAND_BYTES_MAX = 256 * KIB
+# What a Raft and its adapter add to a command, which must fit into one message.
+HEADERS_BYTES_MAX = 2 * KIB
 # An append of NuRaft has up to 100 commands, and must arrive within the lease
 # (docs/reference/raft_faults.md).
 LONG_PATH_LEASE_COMMAND_BYTES_MAX = 512
@@ -101,7 +103,9 @@ class Plan:
     def command_bytes_max(self) -> int:
         if self.path_is_long and self.has_lease_of_adapter:
             return LONG_PATH_LEASE_COMMAND_BYTES_MAX
-        return PATH_COMMAND_BYTES_MAX if self.path else COMMAND_BYTES_MAX
+        largest = PATH_COMMAND_BYTES_MAX if self.path else COMMAND_BYTES_MAX
+        limit = self.lower_limit or int(str(self.options.get("message_bytes_max", 0)))
+        return min(largest, limit - HEADERS_BYTES_MAX) if limit else largest
 
     def read_requests(self, transport: str) -> list[str]:
         has_lease = self.lease and (transport == "hawser" or self.raft.lease == "raft")

@@ -221,6 +221,7 @@ TEST_F(ManyGroupsTest, AppendsOverThePeersLimitAreLostTogetherWithThoseBehindThe
   constexpr GroupId kGroups = 1000;
   peer_options_.message_entries_max = 1;
   Open();
+  a_->core().FindPeer(2)->admission()->OnNoLinks();  // As if they were sent before the HELLO.
   const std::vector<EntryView> entries(2);
   MessageView large = TestMessage(MessageType::kApp);
   large.entries = entries;

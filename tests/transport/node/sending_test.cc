@@ -213,19 +213,16 @@ TEST_F(SendingTest, FirstMessageOverTheOwnLimitIsLogged) {
   const TestAppend append(1, std::string(70000, 'x'));
   for (int i = 0; i < 3; ++i) EXPECT_EQ(a_->Send(2, 0, append.view(), {}), SendResult::kTooLarge);
   ASSERT_EQ(log_.size(), 1u);
-  EXPECT_TRUE(absl::StrContains(log_[0], "(1 so far): message_bytes_max is 65536")) << log_[0];
+  EXPECT_TRUE(absl::StrContains(log_[0], "because this node allows 65536 bytes")) << log_[0];
 }
 
 TEST_F(SendingTest, FirstMessageOverTheLimitOfThePeerIsLogged) {
   peer_options_.message_bytes_max = 64 * 1024;
   Open();
-  for (int i = 0; i < 3; ++i) {
-    Append(i, std::string(70000, 'x'));
-    cluster_.RunFor(1);
-  }
+  const TestAppend append(1, std::string(70000, 'x'));
+  for (int i = 0; i < 3; ++i) EXPECT_EQ(a_->Send(2, 0, append.view(), {}), SendResult::kTooLarge);
   ASSERT_EQ(log_.size(), 1u);
-  EXPECT_TRUE(absl::StrContains(log_[0], "(1 so far): the peer's message_bytes_max is 65536"))
-      << log_[0];
+  EXPECT_TRUE(absl::StrContains(log_[0], "because the peer allows 65536 bytes")) << log_[0];
 }
 
 TEST_F(SendingTest, ResponseToAnAppendInFragmentsIsTimed) {

@@ -329,11 +329,32 @@ TEST_F(PeerFlowTest, MessageSentInsideOnMessageLeavesInTheSameTurn) {
   EXPECT_EQ(cluster_.network.now_ns() - before_ns, 100 * 50000);
 }
 
-// Send accepts a message that is too large for the peer, but the message is not sent.
-TEST_F(PeerFlowTest, MessageOverLimitOfPeerIsReportedAsLost) {
+TEST_F(PeerFlowTest, MessageOverLimitOfPeerIsRefusedAndShownForAMinute) {
   Options strict = FakeOptions(2);
   strict.message_bytes_max = 64 * 1024;
   Open(FakeOptions(1), strict);
+  ASSERT_EQ(SendAppend(1, 100000), SendResult::kTooLarge);
+  const TooLargeMessage shown = a_->Describe(2).too_large;
+  EXPECT_EQ(shown.bytes, 100000u + 224 + 42);
+  EXPECT_EQ(shown.bytes_max, 65536u);
+  EXPECT_EQ(shown.text,
+            "a message with 1 entry and 100000 bytes of payload is refused, because the peer "
+            "allows 65536 bytes and 65536 entries; write smaller entries, or raise "
+            "message_bytes_max, message_entries_max or the memory of the peer");
+  cluster_.RunFor(61000);
+  EXPECT_EQ(a_->Describe(2).too_large.bytes, 0u);
+}
+
+// Send cannot know the limit of a peer that is not connected.
+TEST_F(PeerFlowTest, QueuedMessageOverLimitOfPeerIsReportedAsLost) {
+  Options strict = FakeOptions(2);
+  strict.message_bytes_max = 64 * 1024;
+  a_ = cluster_.Add(1);
+  b_ = cluster_.Add(strict);
+  a_->AddPeer(2);
+  b_->AddPeer(1);
+  a_->Start();
+  b_->Start();
   ASSERT_EQ(SendAppend(1, 100000), SendResult::kAccepted);
   ASSERT_TRUE(cluster_.RunUntil([&] { return a_->raft.unreachable == 1; }));
   EXPECT_EQ(a_->raft.reports[0].messages(LossReason::kOverPeerLimit), 1u);
@@ -352,6 +373,8 @@ TEST_F(PeerFlowTest, PartlySentAppendArrivesAlthoughItsGroupHasALoss) {
   ASSERT_EQ(SendAppend(1, 1500000, 7), SendResult::kAccepted);
   cluster_.RunFor(1);
   ASSERT_EQ(SendAppend(2, 10, 7), SendResult::kAccepted);
+  // As for a thread that has not seen the limit of the link yet.
+  a_->core().FindPeer(2)->admission()->OnNoLinks();
   ASSERT_EQ(a_->Send(2, 7, TestSnapshot(std::string(3000000, 's')).view()), SendResult::kAccepted);
   Stall(false);
   ASSERT_TRUE(cluster_.RunUntil([&] { return a_->raft.unreachable == 1; }));

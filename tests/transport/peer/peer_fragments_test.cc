@@ -1,4 +1,4 @@
-// Tests the largest message in the smallest frames, because a message has at most 65,536 fragments.
+// Tests a message with more fragments than a frame's header can count.
 
 #include <gtest/gtest.h>
 
@@ -11,7 +11,7 @@
 namespace hawser {
 namespace {
 
-constexpr uint32_t kMessageBytesMax = 500u * 1024 * 1024;
+constexpr uint32_t kMessageBytesMax = 600u * 1024 * 1024;
 
 Options LargeMessages(NodeId id) {
   Options options = FakeOptions(id);
@@ -21,7 +21,7 @@ Options LargeMessages(NodeId id) {
   return options;
 }
 
-TEST(PeerFragmentsTest, LargestMessageArrivesInSmallestFrames) {
+TEST(PeerFragmentsTest, NumbersOfFragmentsWrapAround) {
   FakeCluster cluster;
   FakeNode* const a = cluster.Add(LargeMessages(1));
   FakeNode* const b = cluster.Add(LargeMessages(2));
@@ -48,7 +48,7 @@ TEST(PeerFragmentsTest, LargestMessageArrivesInSmallestFrames) {
   EXPECT_EQ(received, kEntries);
   EXPECT_EQ(holds.released(), 1);
   EXPECT_EQ(a->Describe(2).connects, 1u) << a->Describe(2).reason_text;
-  EXPECT_GE(a->Describe(2).frames_sent, 60000u);
+  EXPECT_GE(a->Describe(2).frames_sent, 70000u);
 }
 
 }  // namespace

@@ -34,7 +34,7 @@ class PeerMemoryTest : public ::testing::TestWithParam<int> {
   // Sends `large` and a small append of another group every 100 ms, like a Raft that repeats.
   void Repeat(const TestAppend& large, uint64_t times) {
     for (uint64_t i = 0; i < times; ++i) {
-      a_->Send(2, kLargeGroup, large.view(), holds_.Next());
+      refused_ += a_->Send(2, kLargeGroup, large.view(), holds_.Next()) == SendResult::kTooLarge;
       a_->Send(2, kSmallGroup, TestAppend(i).view());
       cluster_.RunFor(100);
     }
@@ -50,6 +50,7 @@ class PeerMemoryTest : public ::testing::TestWithParam<int> {
 
   HoldCounter holds_;
   bool rejects_ = false;
+  int refused_ = 0;
   int large_ = 0;
   int small_ = 0;
   FakeCluster cluster_;
@@ -65,8 +66,20 @@ TEST_P(PeerMemoryTest, RepeatedMessageWithoutMemoryClosesEachLinkOnceAndArrivesW
     Repeat(large, 50);
   }
   EXPECT_GE(small_, 45);
-  EXPECT_GE(a_->raft.lost, 45u);
+  EXPECT_GE(refused_, 45);
   EXPECT_LE(a_->Describe(2).disconnects, 1u + GetParam());
+  ExpectArrival(large);
+}
+
+TEST_P(PeerMemoryTest, MessageIsNotDeliveredWithoutMemoryForACopy) {
+  if (kFreedIsKept) GTEST_SKIP() << "sanitizers abort if there is no memory";
+  const TestAppend large(1, std::string(64 << 20, 'x'));
+  {
+    const AddressSpaceLimit limit(120 << 20);
+    Repeat(large, 50);
+  }
+  EXPECT_EQ(large_, 0);
+  EXPECT_GE(refused_, 40);
   ExpectArrival(large);
 }
 

@@ -102,7 +102,7 @@ TEST_F(TransferQueueTest, LaterSnapshotReplacesAWaitingOneUnlessItsTermIsLower) 
   term_ = 1;
   Send(Bytes());
   cluster_.RunFor(100);
-  EXPECT_EQ(replaced->status, CallStatus::kServerError);
+  EXPECT_EQ(replaced->status, CallStatus::kSuperseded);
   EXPECT_EQ(kept->times, 0);
   a_->Stop();
 }
@@ -178,7 +178,7 @@ TEST_F(TransferQueueTest, SnapshotThatWasRefusedDoesNotArriveAfterALaterOne) {
   cluster_.RunFor(100);
   Send(Bytes());
   cluster_.RunFor(2000);
-  EXPECT_EQ(earlier->status, CallStatus::kServerError);
+  EXPECT_EQ(earlier->status, CallStatus::kSuperseded);
   EXPECT_TRUE(snapshots_ == std::vector<std::string>{Content()});
   a_->Stop();
 }

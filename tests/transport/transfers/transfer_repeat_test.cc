@@ -207,8 +207,7 @@ TEST_F(TransferRepeatTest, OtherSnapshotReplacesEarlierOne) {
   ASSERT_TRUE(Ends(newer));
   EXPECT_EQ(newer->status, CallStatus::kOk) << newer->text;
   ASSERT_TRUE(Ends(first));
-  EXPECT_EQ(first->status, CallStatus::kServerError);
-  EXPECT_EQ(first->text, "node 1 has sent another snapshot");
+  EXPECT_EQ(first->status, CallStatus::kSuperseded);
   ExpectStored("newer");
 }
 

@@ -138,11 +138,15 @@ TEST(FrameBodiesTest, LongRefusalIsCutBetweenTwoCharacters) {
   EXPECT_EQ(Decoded(EncodeTicketRefusal(refusal)).refusal.text, start);
 }
 
-TEST(FrameBodiesTest, MessagesAreLimitedToWhatFitsInto65536Fragments) {
+TEST(FrameBodiesTest, MessagesAreLimitedTo65536FragmentsUnlessTheirNumbersCanWrap) {
   for (const uint32_t frame_bytes : {4096u, 8192u, 65536u}) {
     Hello hello = RawHello(1, 2, 3);
     hello.frame_bytes_max = frame_bytes;
     hello.message_bytes_max = 1u << 30;
+    hello.features |= kFeatureWrappingFragments;
+    ASSERT_EQ(DecodeHello(EncodeHello(hello), &hello), CloseReason::kNone);
+    EXPECT_EQ(hello.message_bytes_max, 1u << 30);
+    hello.features &= ~kFeatureWrappingFragments;
     ASSERT_EQ(DecodeHello(EncodeHello(hello), &hello), CloseReason::kNone);
     EXPECT_EQ(hello.message_bytes_max, 65536 * (frame_bytes == 4096 ? 3904u : 8000u));
   }

@@ -202,6 +202,14 @@ impl Options {
         self.set("merge_runs", &value.to_string())
     }
 
+    /// Sets `flow_rules`. For Rafts that replicate as etcd-raft does: Send cuts an append that
+    /// exceeds the limits, and leaves out the entries that the follower has, that are on their way,
+    /// or that it would reject (docs/`plug_in`.md, "Flow rules").
+    #[must_use]
+    pub fn flow_rules(self, value: bool) -> Self {
+        self.set("flow_rules", &value.to_string())
+    }
+
     /// Sets `record_directory`. An existing directory in which all frames of all links are
     /// recorded, in plain text (docs/troubleshooting.md).
     #[must_use]
