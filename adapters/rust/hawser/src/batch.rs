@@ -1,10 +1,11 @@
 //! Sends the messages of many groups to many nodes with one call.
 
-use crate::node_core::Core;
-use crate::record::{Reader, Writer};
+use crate::node_core::{Core, Held};
+use crate::record::Writer;
 use crate::{ffi, EntryWriter, Message, MessageView, Node, Refusal, Sender};
 use std::collections::VecDeque;
 use std::fmt;
+use std::ops::Range;
 
 /// The most memory that each buffer of an empty batch keeps for the next messages.
 const KEPT_BYTES_MAX: usize = 1 << 20;
@@ -36,6 +37,8 @@ pub struct Batch {
     scratch: Writer,
     /// The messages without a record, and their positions in the batch.
     unwritten: VecDeque<(usize, Outcome)>,
+    /// The bytes of `records` that are a held message, and the owner of its entries.
+    held: Vec<(Range<usize>, Held)>,
     len: usize,
 }
 
@@ -95,17 +98,55 @@ impl Batch {
         self.len += 1;
     }
 
+    /// Adds a message like [`Batch::push_view`], whose entries can be at an address.
+    ///
+    /// # Safety
+    ///
+    /// The data at these addresses must stay unchanged as long as `owner` exists.
+    #[cfg(feature = "raft-rs")]
+    pub(crate) unsafe fn push_held(
+        &mut self,
+        node: u64,
+        group: u64,
+        message: &MessageView,
+        entries: impl FnOnce(&mut EntryWriter),
+        owner: Held,
+    ) {
+        let begin = self.complete_bytes;
+        self.records.truncate(begin);
+        let written = message.write(node, group, entries, &mut self.records, &mut self.scratch);
+        if let Err(refusal) = written.and_then(|()| self.records.make_held(begin)) {
+            return self.push_refused(node, group, refusal);
+        }
+        self.complete_bytes = self.records.len();
+        self.held.push((begin..self.complete_bytes, owner));
+        self.len += 1;
+    }
+
     fn push_refused(&mut self, node: u64, group: u64, refusal: Refusal) {
         self.unwritten.push_back((self.len, Outcome { node, group, result: Err(refusal) }));
         self.len += 1;
     }
 
     fn send(&mut self, core: &Core) -> Outcomes<'_> {
+        let mut tags = Vec::new();
+        for (record, owner) in &self.held {
+            let mut state = core.state.lock().unwrap();
+            let tag = state.new_tag();
+            state.held.insert(tag, owner.clone());
+            self.records.replace(record.end - size_of::<u64>(), tag);
+            tags.push((record.start, tag));
+        }
         if self.complete_bytes > 0 {
             // SAFETY: the records have at least this size. Each of them gets its own result.
             unsafe {
                 ffi::hawser_send(core.pointer(), self.records.as_mut_ptr().cast(), self.complete_bytes)
             };
+        }
+        for (begin, tag) in tags {
+            if Refusal::check(self.records.record_at(begin).result).is_err() {
+                core.release(tag);
+            }
         }
         Outcomes { batch: self, position: 0, read_bytes: 0 }
     }
@@ -114,6 +155,7 @@ impl Batch {
         self.records.clear(KEPT_BYTES_MAX);
         self.scratch.clear(KEPT_BYTES_MAX);
         self.unwritten = VecDeque::new();
+        self.held.clear();
         self.complete_bytes = 0;
         self.len = 0;
     }
@@ -156,7 +198,7 @@ impl Iterator for Outcomes<'_> {
         if is_unwritten {
             return self.batch.unwritten.pop_front().map(|(_, outcome)| outcome);
         }
-        let record: ffi::Record = Reader::new(&self.batch.records.as_bytes()[self.read_bytes..]).header();
+        let record = self.batch.records.record_at(self.read_bytes);
         self.read_bytes += record.bytes as usize;
         Some(Outcome { node: record.node, group: record.group, result: Refusal::check(record.result) })
     }

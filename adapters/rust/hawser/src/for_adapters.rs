@@ -39,8 +39,8 @@ impl Node {
     }
 
     /// Sends a MsgSnap, and everything that can be read from `data` as its content. Returns when the
-    /// peer has all of it. One snapshot of each group can be sent to a node at a time. The peer needs
-    /// the option `snapshot_directory`. If the future is dropped, the snapshot is cancelled.
+    /// peer has all of it. The peer needs the option `snapshot_directory`. If the future is dropped, the
+    /// snapshot is cancelled.
     ///
     /// Success does not mean that the peer has installed the snapshot. Prefer [`Node::call_with_content`], whose
     /// response can mean that, unless the peer expects a MsgSnap in [`crate::Handler::snapshot_view`].
@@ -49,8 +49,8 @@ impl Node {
     /// it. A source that stalls holds up only its own snapshot, which has no time limit while the peer is
     /// connected. To set one, use `tokio::time::timeout`.
     ///
-    /// If the Raft starts another snapshot for the node, drop the earlier future first. Report only the latest
-    /// result, because a Raft like etcd's would take an older one for that of the running snapshot.
+    /// A later snapshot with the same `node`, `group` and `message.to` replaces this one, which then ends with
+    /// [`crate::Status::Superseded`]. Report every other result to the Raft.
     ///
     /// The message has at most 3 KiB. `data` takes the place of its field `snapshot`.
     pub async fn send_snapshot_view(
@@ -76,7 +76,7 @@ impl Sender {
         let tag = core.state.lock().unwrap().new_tag();
         let record = message.write(node, group, Some(tag))?;
         // Moving the entries does not move their data, whose addresses are in the record.
-        core.state.lock().unwrap().held.insert(tag, message.entries);
+        core.state.lock().unwrap().held.insert(tag, Arc::new(message.entries));
         core.send::<ffi::Record>(record).inspect_err(|_| core.release(tag))?;
         Ok(())
     }

@@ -2,7 +2,7 @@ use crate::record::{length, total_bytes, Writer, PADDING_MAX};
 use crate::{ffi, EntryView, EntryViews, MessageView, Refusal};
 
 /// The size from which an entry of a held message is not copied.
-const HELD_BYTES_MIN: usize = 32 << 10;
+pub(crate) const HELD_BYTES_MIN: usize = 32 << 10;
 
 /// A Raft message, with the fields and the numbers of etcd's `raftpb.Message`. A [`MessageView`] can have
 /// further fields.
@@ -97,7 +97,7 @@ impl Message {
         }
     }
 
-    /// Returns the total size of the byte strings, or an error if no node accepts that size.
+    /// Returns the total size of the byte strings, or an error if no record can have that size.
     pub(crate) fn data_bytes(&self) -> Result<usize, Refusal> {
         let others = [&self.context, &self.metadata, &self.snapshot];
         total_bytes(self.entries.iter().map(|entry| &entry.data).chain(others).map(Vec::as_slice))
@@ -124,14 +124,7 @@ impl Message {
         }
         record.header(header);
         for entry in &self.entries {
-            let header = entry.view().header()?;
-            if at_address(entry) {
-                record.header(ffi::EntryHeader { kind: entry.kind | ffi::AT_ADDRESS, ..header });
-                record.header(entry.data.as_ptr() as u64);
-            } else {
-                record.header(header);
-                record.bytes(&entry.data);
-            }
+            entry.view().write(at_address(entry), &mut record)?;
         }
         record.bytes(&self.context);
         record.bytes(&self.metadata);

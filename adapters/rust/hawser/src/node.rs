@@ -83,8 +83,7 @@ impl Node {
     /// Sends a copy of a message of a group to a node, and never blocks. [`Handler::unreachable`] reports
     /// messages that were lost afterwards.
     ///
-    /// A message above `message_bytes_max` is refused with [`Refusal::TooLarge`]. Above 500 MiB, the largest
-    /// value of that option, it is not even copied.
+    /// A message above the `message_bytes_max` of either node is refused with [`Refusal::TooLarge`].
     pub fn try_send(&self, node: u64, group: u64, message: &Message) -> Result<(), Refusal> {
         self.core.send_copy(node, group, message)
     }

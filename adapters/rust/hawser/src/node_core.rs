@@ -5,7 +5,7 @@ use crate::certificates::PemFiles;
 use crate::connection::Dialer;
 use crate::record::Writer;
 use crate::status::Response;
-use crate::{ffi, CallError, Entry, Error, ErrorKind, Message, Options, Refusal, Status};
+use crate::{ffi, CallError, Error, ErrorKind, Message, Options, Refusal, Status};
 use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
@@ -48,7 +48,7 @@ pub(crate) struct State {
     /// The snapshots that are being sent, by the id of their transfer.
     pub(crate) snapshots: HashMap<u64, OpenSnapshot>,
     /// The entries whose addresses Hawser has, by tag.
-    pub(crate) held: HashMap<u64, Vec<Entry>>,
+    pub(crate) held: HashMap<u64, Held>,
     pub(crate) connected: HashSet<u64>,
     /// The peers that the program has set, unlike those of an adapter's members.
     pub(crate) own_peers: HashSet<u64>,
@@ -57,6 +57,9 @@ pub(crate) struct State {
     /// The reason for which the node has stopped.
     pub(crate) stopped: Option<String>,
 }
+
+/// Owns the data of entries whose addresses are in a record.
+pub(crate) type Held = Arc<dyn Send + Sync + std::panic::RefUnwindSafe>;
 
 /// A snapshot whose result has not arrived.
 pub(crate) struct OpenSnapshot {
@@ -182,9 +185,14 @@ impl Core {
         }
     }
 
-    /// Passes its result to the snapshot `id`. Returns the node and the group if the snapshot has failed.
+    /// Passes its result to the snapshot `id`. Returns the node and the group if the snapshot has failed, and
+    /// no later one has replaced it.
     pub(crate) fn end_snapshot(&self, id: u64, result: Response) -> Option<(u64, u64)> {
         let OpenSnapshot { to, ends } = self.state.lock().unwrap().snapshots.remove(&id)?;
+        if result.as_ref().is_err_and(|error| error.status == Status::Superseded) {
+            let _ = ends.send(result);
+            return None;
+        }
         let failed = result.is_err().then_some(to);
         // Programs rely on one status for all snapshots that have begun and failed.
         let unavailable = |error: CallError| {

@@ -4,13 +4,12 @@
 //! snapshot or its metadata that is set but empty arrives as not set. [`decode_with`] lets small entries
 //! share an allocation.
 //!
-//! A small snapshot can be in the batch. For a large one, call [`crate::Node::call_with_content`] with the
-//! protobuf of the message as the request, and the data as the content. In both cases, call `report_snapshot`
-//! afterwards, but only for the latest snapshot of that follower. raft-rs would take an older result for that of
-//! the running snapshot, and send another one.
+//! Set the option `flow_rules`. Then report each refused message with `report_unreachable`, except for a MsgAppend
+//! that gets [`crate::Refusal::QueueFull`]. An entry of any size up to `message_bytes_max` can be in the batch.
 //!
-//! An append above `message_bytes_max` of either node cannot be in a batch. Send its protobuf with
-//! [`crate::Node::call_with_content`], and drop its repetitions meanwhile, as examples/many_groups does.
+//! A small snapshot can be in the batch too. Send a large one with [`Encoder::view`] and
+//! [`crate::Node::send_snapshot_view`]. In both cases, call `report_snapshot` afterwards, unless the result is
+//! [`crate::Status::Superseded`]: raft-rs would take that for the result of the running snapshot.
 //!
 //! ```no_run
 //! use hawser::{raft_rs, Batch, EntryViews, MessageView};
@@ -30,11 +29,13 @@
 //! # }
 //! ```
 
-use crate::{Batch, EntryView, EntryViews, MessageView};
+use crate::message::HELD_BYTES_MIN;
+use crate::{Batch, EntryView, EntryViews, EntryWriter, MessageView};
 use bytes::Bytes;
 use protobuf::{CodedOutputStream, Message as _, ProtobufEnum, ProtobufError, ProtobufResult};
 use raft_proto::eraftpb::{Entry, Message, Snapshot};
 use std::fmt;
+use std::sync::Arc;
 
 // The numbers of the fields that etcd's raftpb lacks. `request_snapshot` has the number of its `vote`.
 const SYNC_LOG: u32 = 5;
@@ -51,13 +52,24 @@ pub struct Encoder {
 }
 
 impl Encoder {
-    /// Copies a message of a group into a batch. `node` is the process of the replica `message.to`.
+    /// Adds a message of a group to a batch. `node` is the process of the replica `message.to`.
+    ///
+    /// The data of an entry of 32 KiB or more is shared until it is sent. Everything else is copied.
     pub fn push(&mut self, batch: &mut Batch, node: u64, group: u64, message: &Message) {
-        batch.push_view(node, group, &self.message.view(message), |entries| {
+        let is_large = |entry: &Entry| entry.data.len() >= HELD_BYTES_MIN;
+        let view = self.message.view(message);
+        let add_entries = |entries: &mut EntryWriter| {
             for entry in &message.entries {
-                entries.push(entry_view(entry, &mut self.entry_fields));
+                entries.add(&entry_view(entry, &mut self.entry_fields), is_large(entry));
             }
-        });
+        };
+        if !message.entries.iter().any(is_large) {
+            return batch.push_view(node, group, &view, add_entries);
+        }
+        let large = message.entries.iter().filter(|entry| is_large(entry));
+        let owner = Arc::new(Vec::from_iter(large.map(|entry| entry.data.clone())));
+        // SAFETY: a clone of `Bytes` keeps the original's data at its address, and nobody can change it.
+        unsafe { batch.push_held(node, group, &view, add_entries, owner) }
     }
 
     /// Returns a message without its entries, for [`crate::Node::send_snapshot_view`].

@@ -3,8 +3,6 @@
 use crate::{ffi, Refusal};
 use std::mem::size_of;
 
-/// The largest value of the option `message_bytes_max`. No node accepts more bytes in one message.
-pub(crate) const MESSAGE_BYTES_MAX: usize = 500 << 20;
 /// The largest value of the option `message_entries_max`.
 pub(crate) const ENTRIES_MAX: u32 = 1 << 20;
 /// The most bytes that follow a part of a record to align the next part.
@@ -15,13 +13,10 @@ pub(crate) fn length(length: usize) -> Result<u32, Refusal> {
     u32::try_from(length).map_err(|_| Refusal::TooLarge)
 }
 
-/// Returns the total size of the parts of a message, or an error if no node accepts that size.
+/// Returns the total size of the parts of a message, or an error if no record can have that size.
 pub(crate) fn total_bytes<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> Result<usize, Refusal> {
     let total = parts.into_iter().map(<[u8]>::len).fold(0, usize::saturating_add);
-    if total > MESSAGE_BYTES_MAX {
-        return Err(Refusal::TooLarge);
-    }
-    Ok(total)
+    length(total).map(|_| total)
 }
 
 /// Records that are written, aligned to 8 bytes.
@@ -114,6 +109,21 @@ impl Writer {
         // SAFETY: each record begins with an `ffi::Record`.
         unsafe { (*self.words.as_mut_ptr().cast::<ffi::Record>()).bytes = length(bytes)? }
         Ok((self.words.as_mut_ptr(), bytes))
+    }
+
+    /// Returns the header of the record that begins at the byte `at`.
+    pub(crate) fn record_at(&self, at: usize) -> ffi::Record {
+        Reader::new(&self.as_bytes()[at..]).header()
+    }
+
+    /// Makes a held message of the last record, which begins at the byte `at`, and appends room for its tag.
+    #[cfg(feature = "raft-rs")]
+    pub(crate) fn make_held(&mut self, at: usize) -> Result<(), Refusal> {
+        self.reserve(size_of::<u64>())?;
+        self.header(0_u64);
+        let bytes = length(self.len() - at)?;
+        self.replace(at, ffi::Record { kind: ffi::HELD_MESSAGE, bytes, ..self.record_at(at) });
+        Ok(())
     }
 
     /// Returns the result that Hawser has written into the record.

@@ -16,7 +16,7 @@ pub enum Refusal {
     Drained,
     /// This node has stopped.
     Stopped,
-    /// The message exceeds `message_bytes_max` or `message_entries_max`, or there is no memory for it.
+    /// The message exceeds `message_bytes_max` or `message_entries_max` of either node, or there is no memory for it.
     TooLarge,
     /// The message has an invalid kind or invalid unknown fields, or a kind that never leaves a node.
     Malformed,

@@ -34,7 +34,8 @@ impl Request {
     }
 
     /// Responds with an error, whose text is cut to 256 bytes. Only the caller's own node reports
-    /// `Unavailable`, `DeadlineExceeded`, `Cancelled` and `NotSent`, so these arrive as `ServerError`.
+    /// `Unavailable`, `DeadlineExceeded`, `Cancelled`, `NotSent` and `Superseded`, so these arrive as
+    /// `ServerError`.
     pub fn fail(mut self, status: Status, text: &str) {
         let mut bytes = text.len().min(TEXT_BYTES_MAX);
         while !text.is_char_boundary(bytes) {

@@ -109,9 +109,6 @@ impl Node {
         // The lock keeps the event loop from handling the result before the id is registered.
         let mut state = self.core.state.lock().unwrap();
         state.check_running()?;
-        if state.snapshots.values().any(|other| other.to == to && !other.ends.is_closed()) {
-            return Err(CallError::new(Status::NotSent, "the node sends another snapshot of this group"));
-        }
         let id = self.core.start_content(record, content, 0).map_err(|refusal| match refusal {
             Refusal::Malformed => {
                 CallError::new(Status::NotSent, "the message is not a MsgSnap, or is malformed")

@@ -31,6 +31,8 @@ pub enum Status {
     DeadlineExceeded = 6,
     Cancelled = 7,
     NotSent = 8,
+    /// A later snapshot for the same replica has replaced this one. The Raft must not get this result.
+    Superseded = 9,
 }
 
 impl From<u32> for Status {
@@ -43,6 +45,7 @@ impl From<u32> for Status {
             6 => Status::DeadlineExceeded,
             7 => Status::Cancelled,
             8 => Status::NotSent,
+            9 => Status::Superseded,
             _ => Status::ServerError,
         }
     }

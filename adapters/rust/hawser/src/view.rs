@@ -1,6 +1,6 @@
 //! Messages that borrow their bytes, and can have fields that etcd's messages lack.
 
-use crate::record::{length, total_bytes, Reader, Writer, ENTRIES_MAX, MESSAGE_BYTES_MAX, PADDING_MAX};
+use crate::record::{length, total_bytes, Reader, Writer, ENTRIES_MAX, PADDING_MAX};
 use crate::{ffi, Refusal};
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -151,19 +151,24 @@ pub struct EntryWriter<'a> {
 impl EntryWriter<'_> {
     /// Copies an entry. If that fails, the result of the message has the reason.
     pub fn push(&mut self, entry: EntryView) {
+        self.add(&entry, false);
+    }
+
+    /// Adds an entry, with the address of its data in place of a copy if `at_address` is true.
+    pub(crate) fn add(&mut self, entry: &EntryView, at_address: bool) {
         if self.result.is_ok() {
-            self.result = self.write(&entry);
+            self.result = self.write(entry, at_address);
         }
     }
 
-    fn write(&mut self, entry: &EntryView) -> Result<(), Refusal> {
-        self.bytes += total_bytes([entry.data, entry.unknown_fields])?;
-        if self.bytes > MESSAGE_BYTES_MAX || self.count == ENTRIES_MAX {
+    fn write(&mut self, entry: &EntryView, at_address: bool) -> Result<(), Refusal> {
+        self.bytes = self.bytes.saturating_add(total_bytes([entry.data, entry.unknown_fields])?);
+        if length(self.bytes).is_err() || self.count == ENTRIES_MAX {
             return Err(Refusal::TooLarge);
         }
-        self.records.reserve(size_of::<ffi::EntryHeader>() + entry.data.len())?;
-        self.records.header(entry.header()?);
-        self.records.bytes(entry.data);
+        let data_bytes = if at_address { size_of::<u64>() } else { entry.data.len() };
+        self.records.reserve(size_of::<ffi::EntryHeader>() + data_bytes)?;
+        entry.write(at_address, self.records)?;
         write_fields_of(self.count, entry.unknown_fields, self.fields)?;
         self.count += 1;
         Ok(())
@@ -177,13 +182,22 @@ impl fmt::Debug for EntryWriter<'_> {
 }
 
 impl EntryView<'_> {
-    pub(crate) fn header(&self) -> Result<ffi::EntryHeader, Refusal> {
+    /// Appends the header of the entry to a record, and its data or the address of its data.
+    pub(crate) fn write(&self, at_address: bool, record: &mut Writer) -> Result<(), Refusal> {
         // Hawser would take the data of such an entry for an address.
         if self.kind & ffi::AT_ADDRESS != 0 {
             return Err(Refusal::Malformed);
         }
         let data_bytes = length(self.data.len())?;
-        Ok(ffi::EntryHeader { term: self.term, index: self.index, kind: self.kind, data_bytes })
+        let header = ffi::EntryHeader { term: self.term, index: self.index, kind: self.kind, data_bytes };
+        if at_address {
+            record.header(ffi::EntryHeader { kind: self.kind | ffi::AT_ADDRESS, ..header });
+            record.header(self.data.as_ptr() as u64);
+        } else {
+            record.header(header);
+            record.bytes(self.data);
+        }
+        Ok(())
     }
 }
 

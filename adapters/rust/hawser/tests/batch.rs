@@ -236,7 +236,7 @@ async fn each_message_of_batch_has_its_own_result() {
     let view = MessageView { kind: 3, ..Default::default() };
     let address = EntryView { kind: 0x4000_0000, data: &[1; 8], ..Default::default() };
     let mut batch = Batch::new();
-    batch.push(2, 0, &Message { context: vec![0; 501 << 20], ..append.clone() });
+    batch.push(2, 0, &Message { context: vec![0; 1 << 32], ..append.clone() });
     batch.push(2, 1, &append);
     batch.push(5, 2, &append);
     batch.push_view(2, 3, &view, |entries| entries.push(address));

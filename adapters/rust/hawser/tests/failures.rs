@@ -318,18 +318,6 @@ async fn nothing_of_huge_request_or_message_is_sent() {
     pair.expect_only_next_snapshot(0).await;
 }
 
-/// The crates refuse more than 500 MiB without asking the library.
-#[tokio::test]
-async fn no_node_accepts_messages_above_500_mib() {
-    let queues =
-        options(1).set("append_queue_bytes_max", "1000000000").set("bulk_queue_bytes_max", "1000000000");
-    let node = |bytes: u32| {
-        Node::new(&queues.clone().set("message_bytes_max", &bytes.to_string()), Server::default())
-    };
-    assert!(node(500 << 20).is_ok());
-    assert!(node((500 << 20) + 1).is_err());
-}
-
 #[tokio::test]
 async fn call_with_content_refuses_endpoint_above_255_bytes() {
     let pair = pair().await;
@@ -498,9 +486,18 @@ async fn snapshot_whose_source_has_broken_pipe_does_not_arrive() {
 async fn stalled_source_does_not_hold_up_other_snapshots() {
     let pair = pair().await;
     let _stalled = [stall_snapshot(&pair.a, 1).await, stall_snapshot(&pair.a, 2).await];
-    let second = pair.a.send_snapshot_view(2, 1, &snapshot(), &mut &b"second"[..]).await;
-    expect_error(second, Status::NotSent, "another snapshot");
     pair.expect_only_next_snapshot(3).await;
+}
+
+#[tokio::test]
+async fn replaced_snapshot_is_superseded_and_not_reported_to_handler() {
+    let pair = pair().await;
+    let (replaced, _writer) = stall_snapshot(&pair.a, 1).await;
+    let later = MessageView { index: 6, ..snapshot() };
+    ended(pair.a.send_snapshot_view(2, 1, &later, &mut &b"whole"[..])).await.unwrap();
+    expect_error(ended(replaced).await.unwrap(), Status::Superseded, "");
+    wait_until(|| pair.at_b.received().snapshots == [b"whole"]).await;
+    assert_eq!(pair.at_a.received().unreachable, []);
 }
 
 /// Lets the source of a stalled snapshot finish, and checks that all of the snapshot arrives.
@@ -524,15 +521,14 @@ async fn result_of_snapshot_in_message_does_not_end_stream_of_same_group() {
 }
 
 #[tokio::test]
-async fn loss_of_snapshot_in_message_does_not_end_stream_of_same_group() {
-    let (at_a, at_b) = (Server::default(), Server::default());
-    let a = Node::new(&options(1), at_a.clone()).unwrap();
+async fn refusal_of_snapshot_in_message_does_not_end_stream_of_same_group() {
+    let at_b = Server::default();
+    let a = Node::new(&options(1), Server::default()).unwrap();
     let b = Node::new(&options(2).set("message_bytes_max", "200000"), at_b.clone()).unwrap();
     b.set_peer(1, "").unwrap();
     a.set_peer(2, &b.address()).unwrap();
     let (stalled, writer) = stall_snapshot(&a, 1).await;
-    a.try_send(2, 1, &snapshot_with(vec![1; 400_000])).unwrap();
-    wait_until(|| at_a.received().unreachable.contains(&(2, 1))).await;
+    assert_eq!(a.try_send(2, 1, &snapshot_with(vec![1; 400_000])), Err(Refusal::TooLarge));
     expect_rest(&at_b, stalled, writer).await;
 }
 

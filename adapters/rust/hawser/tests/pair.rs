@@ -184,8 +184,11 @@ fn ids_are_stable() {
 
 #[tokio::test]
 async fn payload_bytes_max_has_the_limits_of_a_message() {
-    let sender = pair("limits").a.sender();
-    assert_eq!(sender.payload_bytes_max(2, 1), Some((256 << 20) - 224 - 42));
+    struct Silent;
+    impl Handler for Silent {}
+    let node = Node::new(&Options::new(1, "limits").message_bytes_max(1 << 20), Silent).unwrap();
+    let sender = node.sender();
+    assert_eq!(sender.payload_bytes_max(2, 1), Some((1 << 20) - 224 - 42));
     assert_eq!(sender.payload_bytes_max(2, usize::MAX), None);
 }
 

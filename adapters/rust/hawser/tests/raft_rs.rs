@@ -194,6 +194,31 @@ async fn random_messages_arrive_equal() {
 }
 
 #[tokio::test]
+async fn large_entry_is_shared_until_it_is_sent_or_refused() {
+    let mut pair = Pair::new().await;
+    let data = bytes::Bytes::from(b"0123456".repeat(10_000));
+    let append = |data: bytes::Bytes| {
+        let large = Entry { data, context: "context".into(), ..Default::default() };
+        let entries = vec![Entry { data: "small".into(), ..Default::default() }, large].into();
+        Message { msg_type: MessageType::MsgAppend, entries, ..Default::default() }
+    };
+    let (mut encoder, mut batch) = (Encoder::default(), Batch::new());
+    for node in [9, 2] {
+        encoder.push(&mut batch, node, 7, &append(data.clone()));
+    }
+    assert!(!data.is_unique());
+    let results = Vec::from_iter(pair.sender.send_batch(&mut batch).map(|outcome| outcome.result));
+    assert_eq!(results, [Err(hawser::Refusal::UnknownPeer), Ok(())]);
+    assert!(pair.receive().await == (7, Ok(append(data.clone()))));
+    let released = async {
+        while !data.is_unique() {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, released).await.unwrap();
+}
+
+#[tokio::test]
 async fn streamed_snapshot_arrives_equal() {
     let mut pair = Pair::new().await;
     let mut message = Message::new();

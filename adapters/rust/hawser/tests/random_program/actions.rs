@@ -166,6 +166,7 @@ fn check_response(world: &World, item: &Item, is_sound: bool, response: Response
         Ok(response) if response != plan.response => ledger.fail(format!("{plan} has a wrong response")),
         Ok(_) => item.is_promised.store(true, SeqCst),
         Err(error) if error.status == Status::NotSent => item.is_refused.store(true, SeqCst),
+        Err(error) if error.status == Status::Superseded && plan.way == Way::SnapshotView => {}
         Err(error) if is_sound => ledger.fail_unless_disturbed(format!("{plan}: {error}")),
         Err(_) => {}
     }
