@@ -1,8 +1,6 @@
 //! Tests large appends and full queues with a leader and a follower of raft-rs in one process.
 
-use super::append_gaps::{AppendGaps, Start};
 use super::hawser::Hawser;
-use super::large_appends::{append_bytes, LargeAppends, Way};
 use super::{Kind, Network};
 use crate::server::{Event, Options};
 use raft::prelude::*;
@@ -49,7 +47,8 @@ impl Member {
             match event {
                 Event::Message { message, .. } => {
                     self.heartbeats += usize::from(message.msg_type == MessageType::MsgHeartbeat);
-                    self.large_appends += usize::from(append_bytes(&message) > LIMIT / 2);
+                    self.large_appends +=
+                        usize::from(message.entries.iter().any(|entry| entry.data.len() > LIMIT / 2));
                     self.entries += message.entries.len();
                     self.rejections += usize::from(message.reject);
                     if storing || message.msg_type != MessageType::MsgAppend {
@@ -106,34 +105,44 @@ async fn elect(mut members: [Member; 2]) -> [Member; 2] {
 }
 
 #[tokio::test]
-async fn entry_of_twice_the_limit_of_either_member_commits_among_small_ones() {
-    for (port, limits) in [(17200, [LIMIT, LIMIT]), (17202, [LIMIT, 8 * LIMIT]), (17204, [8 * LIMIT, LIMIT])]
-    {
+async fn entries_above_the_size_of_the_queue_commit_among_small_ones() {
+    let mut members = elect([1, 2].map(|id| Member::new(id, 17200, "append_queue_bytes_max", LIMIT))).await;
+    let large = b"0123456".repeat(2 * LIMIT / 7 + 1);
+    let writes = [b"before".to_vec(), large.clone(), b"between".to_vec(), large, b"after".to_vec()];
+    for data in &writes {
+        members[0].raft.propose(Vec::new(), data.clone()).unwrap();
+    }
+    run_until(&mut members, true, |[_, follower]| follower.committed.len() == 6).await;
+    assert!(members[1].committed[1..] == writes);
+}
+
+#[tokio::test]
+async fn heartbeats_go_on_after_entry_above_the_limit_of_either_member() {
+    for (port, limits) in [(17202, [LIMIT, 8 * LIMIT]), (17204, [8 * LIMIT, LIMIT])] {
         let mut members = leader_and_follower(port, limits).await;
-        let large = b"0123456".repeat(2 * LIMIT / 7 + 1);
-        let writes = [b"before".to_vec(), large.clone(), b"between".to_vec(), large, b"after".to_vec()];
-        for data in &writes {
-            members[0].raft.propose(Vec::new(), data.clone()).unwrap();
+        for data in [b"before".to_vec(), vec![7; 2 * LIMIT]] {
+            members[0].raft.propose(Vec::new(), data).unwrap();
         }
-        run_until(&mut members, true, |[_, follower]| follower.committed.len() == 6).await;
-        assert!(members[1].committed[1..] == writes, "{limits:?}");
+        let heartbeats = members[1].heartbeats + 100;
+        run_until(&mut members, true, |[_, follower]| {
+            follower.committed.len() == 2 && follower.heartbeats > heartbeats
+        })
+        .await;
+        assert_eq!(members[1].large_appends, 0, "{limits:?}");
     }
 }
 
 #[tokio::test]
 async fn large_probe_is_not_repeated_for_each_heartbeat() {
-    for (port, bytes) in [(17210, LIMIT * 3 / 4), (17212, 2 * LIMIT)] {
-        let mut members = leader_and_follower(port, [LIMIT, LIMIT]).await;
-        members[0].raft.report_unreachable(2);
-        members[0].raft.propose(Vec::new(), vec![7; bytes]).unwrap();
-        let heartbeats = members[1].heartbeats + 100;
-        run_until(&mut members, false, |[_, follower]| {
-            follower.large_appends > 0 && follower.heartbeats > heartbeats
-        })
-        .await;
-        // Within the deadline, the append can be repeated twice.
-        assert!(members[1].large_appends <= 3, "{} copies", members[1].large_appends);
-    }
+    let mut members = leader_and_follower(17210, [LIMIT, LIMIT]).await;
+    members[0].raft.report_unreachable(2);
+    members[0].raft.propose(Vec::new(), vec![7; LIMIT * 3 / 4]).unwrap();
+    let heartbeats = members[1].heartbeats + 100;
+    run_until(&mut members, false, |[_, follower]| {
+        follower.large_appends > 0 && follower.heartbeats > heartbeats
+    })
+    .await;
+    assert_eq!(members[1].large_appends, 1);
 }
 
 #[tokio::test]
@@ -158,56 +167,4 @@ async fn backlog_above_the_queue_crosses_the_link_about_once() {
         assert!(10 * follower.entries <= 13 * writes.len(), "{} entries have arrived", follower.entries);
         assert!(leader.rejections > 0, "the queue was never full");
     }
-}
-
-#[test]
-fn gap_trims_only_its_replica_until_the_leader_goes_back_or_the_follower_is_ahead() {
-    let append = |to, term, index| {
-        let (msg_type, entries) = (MessageType::MsgAppend, vec![Entry::default()].into());
-        Message { msg_type, to, term, index, entries, ..Default::default() }
-    };
-    let is_trimmed = |gaps: &mut AppendGaps, group, mut append: Message| {
-        gaps.trim(group, &mut append);
-        append.entries.is_empty()
-    };
-    let gap_at_9 = || {
-        let mut gaps = AppendGaps::default();
-        for index in [9, 11] {
-            gaps.on_refused((2, 7), Start::of(&append(2, 3, index)).unwrap());
-        }
-        gaps
-    };
-    let mut gaps = gap_at_9();
-    assert!(!is_trimmed(&mut gaps, 8, append(2, 3, 10)));
-    assert!(!is_trimmed(&mut gaps, 7, append(3, 3, 10)));
-    assert!(is_trimmed(&mut gaps, 7, append(2, 3, 10)));
-    for closing in [append(2, 3, 9), append(2, 3, 4), append(2, 4, 12)] {
-        let mut gaps = gap_at_9();
-        assert!(!is_trimmed(&mut gaps, 7, closing));
-        assert!(!is_trimmed(&mut gaps, 7, append(2, 3, 10)));
-    }
-    for (index, reject, stays) in [(9, false, true), (12, true, true), (12, false, false)] {
-        let mut gaps = gap_at_9();
-        gaps.on_response((2, 7), &Message { term: 3, index, reject, ..Default::default() });
-        assert_eq!(is_trimmed(&mut gaps, 7, append(2, 3, 12)), stays, "{index} {reject}");
-    }
-}
-
-#[test]
-fn open_append_ends_with_its_response_with_loss_or_after_patience() {
-    let (mut appends, start) = (LargeAppends::new(LIMIT), Instant::now());
-    let append = Message { to: 2, term: 3, index: 9, ..Default::default() };
-    let is_sent = |appends: &mut LargeAppends, seconds| {
-        appends.admit(7, &append, LIMIT, start + Duration::from_secs(seconds)) == Way::Message
-    };
-    assert_eq!(
-        [0, 4, 5, 14, 15].map(|seconds| is_sent(&mut appends, seconds)),
-        [true, false, true, false, true]
-    );
-    for (index, reject, ends) in [(9, false, false), (10, true, false), (9, true, true), (10, false, true)] {
-        appends.on_response((2, 7), &Message { term: 3, index, reject, ..Default::default() });
-        assert_eq!(is_sent(&mut appends, 15), ends, "{index} {reject}");
-    }
-    appends.on_loss((2, 7));
-    assert!(is_sent(&mut appends, 15));
 }

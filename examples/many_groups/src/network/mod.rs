@@ -1,14 +1,11 @@
 //! Connects a node with the other nodes. The id of a replica is the id of its node.
 
-mod append_gaps;
-mod content;
 mod grpc;
 mod grpc_codec;
 mod grpc_evidence;
 mod hawser;
 #[cfg(test)]
 mod hawser_test;
-mod large_appends;
 
 use crate::server::{Inbox, Options};
 use ::hawser::{LeaderLoss, VoterState};
