@@ -12,7 +12,6 @@ use futures::future::BoxFuture;
 use hawser::{CallError, Lane, Status};
 use openraft::{network::RPCOption, RaftTypeConfig};
 use serde::de::DeserializeOwned;
-use std::sync::atomic::AtomicU64;
 use std::{io, marker::PhantomData, sync::Arc, time::Duration};
 use tokio::io::AsyncRead;
 
@@ -97,8 +96,6 @@ impl<C: RaftTypeConfig, D> Client<C, D> {
         let name = Endpoint::Install.address(self.group, &mut request);
         let turn = self.peer.snapshots.turn().await;
         let data = from_start(data).await.map_err(|error| Unreachable::new(&error))?;
-        decode::<C, _>(
-            turn.call(&self.peer.node, self.peer.id, name, &request, data, &AtomicU64::new(0)).await,
-        )
+        decode::<C, _>(turn.call(&self.peer.node, self.peer.id, name, &request, data).await)
     }
 }

@@ -7,10 +7,6 @@ use hawser::Request;
 
 /// Has an empty response, which shows that the node is connected and has admitted the caller.
 pub(crate) const HELLO: &str = "openraft.hello";
-/// A leader of 0.3.5 sends no [`LARGE_ENTRY`] without a response to this call. The request is the number of the group.
-pub(crate) const LARGE_ASK: &str = "openraft.large.ask";
-/// Takes an entry above `message_bytes_max` as content. The request is the number of the group.
-pub(crate) const LARGE_ENTRY: &str = "openraft.large";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Endpoint {
@@ -40,12 +36,12 @@ impl Endpoint {
 
     /// Returns the names for the option `endpoints`.
     pub(crate) fn names_without_content() -> impl Iterator<Item = &'static str> {
-        Self::WITHOUT_CONTENT.into_iter().flat_map(Self::names).chain([HELLO, LARGE_ASK])
+        Self::WITHOUT_CONTENT.into_iter().flat_map(Self::names).chain([HELLO])
     }
 
     /// Returns the names for the option `content_endpoints`.
     pub(crate) fn names_with_content() -> impl Iterator<Item = &'static str> {
-        Self::Install.names().into_iter().chain([LARGE_ENTRY])
+        Self::Install.names().into_iter()
     }
 
     /// Returns the names for the option `joining_endpoints`.

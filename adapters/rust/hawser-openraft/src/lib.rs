@@ -27,7 +27,6 @@ mod endpoint;
 mod error;
 mod follower;
 mod inbox;
-mod large_entry;
 mod limits;
 mod logging;
 mod members;

@@ -8,6 +8,9 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(600);
 
 /// Larger appends are split, so that the follower stores one part while the next one is sent.
 pub(crate) const PART_BYTES: usize = 1 << 20;
+/// More bytes than this are encoded and decoded on another thread, so that heartbeats go on. No later part of a
+/// stream is sent until they are confirmed, so none overtakes them.
+pub(crate) const LARGE_BYTES: usize = 32 * PART_BYTES;
 /// The most entries in one message. This is far below the default of `message_entries_max`.
 pub(crate) const PART_ENTRIES_MAX: usize = 4096;
 

@@ -16,10 +16,8 @@ use crate::encoding::{decode, decode_first, encode_within};
 use crate::limits::PART_ENTRIES_MAX;
 use crate::memory::{ENTRY_BYTES, NO_MEMORY};
 use crate::part::{encode_header, remove_entries};
-use crate::version::{
-    log_id_of, log_id_under, node_of, term_of, vote_of_leader, LogIdOf, StreamAppendResult,
-};
-use hawser::{CallError, Entry, EntryViews, Message, MessageView, Status};
+use crate::version::{log_id_of, log_id_under, node_of, term_of, vote_of_leader, LogIdOf};
+use hawser::{Entry, Message, MessageView};
 use openraft::{raft::AppendEntriesRequest as Append, RaftTypeConfig};
 use std::io;
 
@@ -40,7 +38,8 @@ fn implied<C: RaftTypeConfig>(message: &MessageView) -> Option<Append<C>> {
 }
 
 /// Returns a MsgApp with the first entries of `append`, and removes these entries from it. Returns None if
-/// the first entry fits into no message. A message gets no further entry when it has `part_bytes`.
+/// the first entry exceeds `entry_bytes_max`. A message gets no further entry when it has `part_bytes`, or beyond
+/// `payload_bytes_max`. A first entry beyond that is left for the node to refuse and to report.
 ///
 /// Each part has the leader's commit, like the appends that openraft cuts itself. A follower commits only as
 /// far as it has accepted entries of this leader (`IOState::calculate_local_committed`, and
@@ -49,6 +48,7 @@ pub(crate) fn take_message<C: RaftTypeConfig>(
     stream: u64,
     append: &mut Append<C>,
     part_bytes: usize,
+    entry_bytes_max: usize,
     payload_bytes_max: impl Fn(usize) -> Option<usize>,
 ) -> io::Result<Option<Message>> {
     let term = term_of::<C>(&append.vote);
@@ -75,7 +75,10 @@ pub(crate) fn take_message<C: RaftTypeConfig>(
     let mut bytes = message.context.len();
     message.entries.reserve_exact(append.entries.len().min(PART_ENTRIES_MAX));
     for (count, entry) in (1..=PART_ENTRIES_MAX).zip(&append.entries) {
-        let room = payload_bytes_max(count).unwrap_or(0).saturating_sub(bytes);
+        let room = match count {
+            1 => entry_bytes_max,
+            _ => payload_bytes_max(count).unwrap_or(0).saturating_sub(bytes).min(entry_bytes_max),
+        };
         let Some(data) = encode_within(entry, room)? else {
             if message.entries.is_empty() {
                 return Ok(None);
@@ -92,20 +95,23 @@ pub(crate) fn take_message<C: RaftTypeConfig>(
     Ok(Some(message))
 }
 
-/// Returns the append in a MsgApp.
-pub(crate) fn read_append<C: RaftTypeConfig>(
-    message: &MessageView,
-    entries: EntryViews,
+/// Returns the append in a MsgApp, without its entries.
+pub(crate) fn read_header<C: RaftTypeConfig>(message: &MessageView) -> io::Result<Append<C>> {
+    if message.context.is_empty() {
+        return implied(message).ok_or_else(|| io::Error::other("the append has no valid vote"));
+    }
+    let (vote, prev_log_id, leader_commit) = decode(message.context)?;
+    Ok(Append { vote, prev_log_id, leader_commit, entries: vec![] })
+}
+
+/// Returns `append` with the entries that have this data.
+pub(crate) fn read_entries<C: RaftTypeConfig>(
+    mut append: Append<C>,
+    entries: impl ExactSizeIterator<Item: AsRef<[u8]>>,
 ) -> io::Result<Append<C>> {
-    let mut append = if message.context.is_empty() {
-        implied(message).ok_or_else(|| io::Error::other("the append has no valid vote"))?
-    } else {
-        let (vote, prev_log_id, leader_commit) = decode(message.context)?;
-        Append { vote, prev_log_id, leader_commit, entries: vec![] }
-    };
     append.entries.reserve_exact(entries.len());
-    for entry in entries {
-        append.entries.push(decode_first(entry.data)?);
+    for data in entries {
+        append.entries.push(decode_first(data.as_ref())?);
     }
     Ok(append)
 }
@@ -132,18 +138,6 @@ const LOST: u64 = 3;
 const FULL: u64 = 4;
 
 impl Outcome {
-    /// Returns the outcome of a call with an append.
-    pub(crate) fn of_call<C: RaftTypeConfig>(response: Result<Vec<u8>, CallError>) -> Self {
-        match response {
-            Ok(result) => match decode::<StreamAppendResult<C>>(&result) {
-                Ok(Ok(last)) => Outcome::Stored(index_of::<C>(&last)),
-                _ => Outcome::Refused(result),
-            },
-            Err(error) if error.status == Status::Unavailable => Outcome::Lost,
-            Err(error) => Outcome::Failed(error.to_string()),
-        }
-    }
-
     /// Returns the outcome in a MsgAppResp.
     pub(crate) fn read(message: &MessageView) -> Self {
         match (message.reject, message.reject_hint) {

@@ -38,8 +38,9 @@ const DEFAULTS: [(&str, &str); 3] = [
 /// entries that it got before. To keep `ReadIndex` and lease reads safe, the network can delay
 /// the last write of a burst by one round trip.
 ///
-/// A connected follower has at least 10 minutes to store entries or to install a snapshot. Its requests fail
-/// when it has been silent for `peer_silent_ms`. A snapshot fails after a minute without progress.
+/// A connected follower has at least 10 minutes to store entries or to install a snapshot, and for an entry above
+/// 32 MiB also the time that a link of 1 Mbit/s needs. Its requests fail when
+/// it has been silent for `peer_silent_ms`. A snapshot fails after a minute without progress.
 /// A follower that lacks entries of the leader's snapshot has only 3 to 4 s, or twice the time that it has last
 /// needed, before openraft gets an error and can purge its log. It gets nothing more until it has responded.
 ///
@@ -66,10 +67,9 @@ const DEFAULTS: [(&str, &str); 3] = [
 ///
 /// # Limits
 ///
-/// - An entry must be smaller than 4 GiB, because MessagePack has lengths of 32 bits. Snapshots can have any
-///   size.
-/// - Entries above `message_bytes_max` travel as streamed bodies, so they count toward the rate limit
-///   `content_bytes_per_s_max`, once for each follower. A low limit therefore delays commits.
+/// - An encoded entry must fit the `message_bytes_max` of both nodes, which is almost 2 GiB by default. Otherwise,
+///   the node logs its size, and replication stops before the entry. Snapshots can have any size.
+/// - While an entry travels, the appends of all groups to that node wait behind it.
 /// - Dropping the last handle of a Raft does not end it, because openraft has no weak handle for the network.
 ///   Call `Network::shutdown`, or `Raft::shutdown` before you drop the network.
 ///

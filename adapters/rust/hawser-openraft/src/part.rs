@@ -1,4 +1,4 @@
-//! Encodes the first entries of an append as the request or the content of a call.
+//! Encodes the first entries of an append as the request of a call.
 
 use crate::encoding::{encode, read, write};
 use crate::version::log_id_of;
@@ -37,6 +37,19 @@ pub(crate) fn take_part<C: RaftTypeConfig>(
 pub(crate) fn remove_entries<C: RaftTypeConfig>(append: &mut AppendEntriesRequest<C>, count: usize) {
     if let Some(last) = append.entries.drain(..count).next_back() {
         append.prev_log_id = Some(log_id_of::<C>(&last));
+    }
+}
+
+/// Removes the first entry from `append`, and returns an append that has only this entry.
+pub(crate) fn split_first<C: RaftTypeConfig>(
+    append: &mut AppendEntriesRequest<C>,
+) -> AppendEntriesRequest<C> {
+    let entry = append.entries.remove(0);
+    AppendEntriesRequest {
+        vote: append.vote.clone(),
+        prev_log_id: append.prev_log_id.replace(log_id_of::<C>(&entry)),
+        leader_commit: append.leader_commit.clone(),
+        entries: vec![entry],
     }
 }
 

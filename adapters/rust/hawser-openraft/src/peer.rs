@@ -17,8 +17,6 @@ pub(crate) struct Peer {
     pub(crate) window: Arc<Window>,
     pub(crate) backlogs: Backlogs,
     pub(crate) snapshots: Transfers,
-    /// Separate from `snapshots`, so that no write waits until a new node is filled.
-    pub(crate) large_entries: Transfers,
 }
 
 impl Peer {
@@ -87,7 +85,6 @@ impl Peers {
             window: Arc::new(Window::new(self.node.memory_bytes_max())),
             backlogs: Backlogs::default(),
             snapshots: Transfers::default(),
-            large_entries: Transfers::default(),
         });
         by_id.insert(id, Arc::downgrade(&peer));
         peer

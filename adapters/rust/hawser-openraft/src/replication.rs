@@ -12,9 +12,9 @@ use openraft::{raft::AppendEntriesRequest as Append, RaftTypeConfig};
 use std::io;
 use std::sync::Arc;
 use std::task::{ready, Context, Poll};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-/// A message or a call without a response.
+/// A message without a response.
 struct Part {
     /// The index of the last entry, as in messages.
     last: u64,
@@ -37,9 +37,9 @@ impl Replication {
         Replication { peer, outlet: None, open: None, outcome: None }
     }
 
-    /// Returns for how long a part has been open, or None if none is.
-    pub(crate) fn open_for(&self) -> Option<Duration> {
-        self.open.as_ref().map(|part| part.sent.elapsed())
+    /// Returns true if the open part has waited too long for its response, or None if no part is open.
+    pub(crate) fn is_overdue(&self) -> Option<bool> {
+        Some(self.open.as_ref()?.sent.elapsed() >= self.outlet.as_ref()?.patience())
     }
 
     /// Ends the stream. The responses to it are ignored.

@@ -1,6 +1,6 @@
 //! Passes what a node receives to the Raft of its group, to a stream of appends, or to the program.
 
-use crate::endpoint::{Endpoint, HELLO, LARGE_ASK, LARGE_ENTRY};
+use crate::endpoint::{Endpoint, HELLO};
 use crate::inbox::Inboxes;
 use crate::limits::QueueLimits;
 use crate::message::{Origin, Outcome, MSG_APP, MSG_APP_RESP};
@@ -89,18 +89,6 @@ impl<H> Router<H> {
         }
     }
 
-    /// Handles a call of [`LARGE_ASK`] or [`LARGE_ENTRY`].
-    fn on_large_entry(&self, request: Request) {
-        let Ok(group) = request.data[..].try_into().map(u64::from_le_bytes) else {
-            return request.fail(Status::RequestError, "the request has no group");
-        };
-        match self.shared.server(group) {
-            Ok(_) if request.endpoint == LARGE_ASK => request.respond(&[]),
-            Ok(server) => server.large_entry(request),
-            Err(text) => request.fail(Status::ServerError, &text),
-        }
-    }
-
     fn fail_stream(&self, origin: Origin, text: String) {
         if !self.shared.respond(origin, &Outcome::Failed(text)) {
             self.mark_broken(origin);
@@ -150,9 +138,6 @@ impl<H: Handler> Handler for Router<H> {
                 Some(_) => request.respond(&[]),
                 None => request.fail(Status::ServerError, "the node is starting"),
             };
-        }
-        if [LARGE_ASK, LARGE_ENTRY].contains(&request.endpoint.as_str()) {
-            return self.on_large_entry(request);
         }
         let Some(endpoint) = Endpoint::named(&request.endpoint) else {
             if self.shared.forbids(&request) {

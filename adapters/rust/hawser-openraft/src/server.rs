@@ -2,16 +2,16 @@
 
 use crate::encoding::{decode, encode};
 use crate::endpoint::Endpoint;
-use crate::follower::{Follower, Reply};
-use crate::large_entry;
+use crate::follower::{Appended, Follower, Reply};
+use crate::limits::LARGE_BYTES;
 use crate::members::Members;
 use crate::memory::{cost_of, Charge, NO_MEMORY};
-use crate::message::{index_of, read_append, Origin, Outcome};
+use crate::message::{index_of, read_entries, read_header, Origin, Outcome};
 use crate::part::decode_part;
 use crate::replica::{Control, Handled, Replica};
 use crate::task::{spawn_in_order, Task};
 use crate::version::{term_of, SnapshotMetaOf, VoteOf};
-use futures::future::{ready, FutureExt};
+use futures::future::{ready, BoxFuture, FutureExt};
 use hawser::{EntryViews, MessageView, Request, Status};
 use openraft::raft::AppendEntriesRequest as Append;
 use std::collections::HashMap;
@@ -21,6 +21,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::oneshot;
+use tokio::task::spawn_blocking;
 
 /// How many heartbeats of one node wait for Raft, and likewise votes and snapshots. A node sends the next one
 /// when it has given up the last one, so a further one ends the oldest. Otherwise, a stalled log would use
@@ -40,9 +41,12 @@ enum Deadline {
 pub(crate) trait Serve: Send + Sync {
     fn call(self: Arc<Self>, endpoint: Endpoint, request: Request);
     /// Returns an error if the append does not get a response.
-    fn message(&self, origin: Origin, message: &MessageView, entries: EntryViews) -> Result<(), String>;
-    /// Handles a call whose content is an append.
-    fn large_entry(self: Arc<Self>, request: Request);
+    fn message(
+        self: Arc<Self>,
+        origin: Origin,
+        message: &MessageView,
+        entries: EntryViews,
+    ) -> Result<(), String>;
     fn raft(&self) -> &dyn Control;
     /// Removes the members of the group from the node.
     fn leave(&self);
@@ -81,8 +85,8 @@ impl<R: Replica> Serve for Server<R> {
                 return request.fail(Status::ServerError, &text);
             }
             let (from, data) = (request.from, std::mem::take(&mut request.data));
-            let read = || decode_part(&data);
-            return self.start_append(from, read, cost_of(data.len(), 0), Reply::Call(request));
+            let append = || Ok(self.raft.append(decode_part(&data)?));
+            return self.start_append(from, append, cost_of(data.len(), 0), Reply::Call(request));
         }
         // A replaced heartbeat stays in Raft's channel, so they would pile up there.
         if endpoint == Endpoint::Heartbeat && self.is_blocked.load(Ordering::Relaxed) {
@@ -112,24 +116,25 @@ impl<R: Replica> Serve for Server<R> {
         }
     }
 
-    fn message(&self, origin: Origin, message: &MessageView, entries: EntryViews) -> Result<(), String> {
+    fn message(
+        self: Arc<Self>,
+        origin: Origin,
+        message: &MessageView,
+        entries: EntryViews,
+    ) -> Result<(), String> {
         self.follower.check_room()?;
         let bytes = entries.clone().map(|entry| entry.data.len()).sum();
         // openraft cannot repeat an append without entries after a refusal that is no error.
         let cost = if entries.len() == 0 { 0 } else { cost_of(bytes, entries.len()) };
-        self.start_append(origin.node, || read_append(message, entries), cost, Reply::Message(origin));
-        Ok(())
-    }
-
-    fn large_entry(self: Arc<Self>, mut request: Request) {
-        tokio::spawn(async move {
-            match self.receive_large_entry(&mut request).await {
-                Ok((append, charge)) => {
-                    self.follower.start(self.raft.append(append), charge, Reply::Call(request))
-                }
-                Err(error) => request.fail(Status::ServerError, &error.to_string()),
+        let append = || {
+            let (header, data) = (read_header(message)?, entries.map(|entry| entry.data));
+            if bytes > LARGE_BYTES {
+                return Ok(self.clone().append_large(header, data.map(Vec::from).collect()).boxed());
             }
-        });
+            Ok(self.raft.append(read_entries(header, data)?))
+        };
+        self.start_append(origin.node, append, cost, Reply::Message(origin));
+        Ok(())
     }
 
     fn raft(&self) -> &dyn Control {
@@ -203,33 +208,33 @@ impl<R: Replica> Server<R> {
         });
     }
 
-    /// Passes the append that `read` returns to Raft if there is memory for it. A refusal follows the responses
+    /// Calls `append`, which decodes an append for Raft, if there is memory for it. A refusal follows the responses
     /// to the earlier appends, so that the leader sees their progress.
     fn start_append(
         &self,
         leader: u64,
-        read: impl FnOnce() -> io::Result<Append<R::Types>>,
+        append: impl FnOnce() -> io::Result<BoxFuture<'static, Appended<R::Types>>>,
         cost: usize,
         reply: Reply,
     ) {
         let charge = Charge::new(&self.sender, leader, self.group, cost);
-        let appended = match charge.is_some().then(read) {
-            Some(Ok(decoded)) => self.raft.append(decoded),
+        let appended = match charge.is_some().then(append) {
+            Some(Ok(appended)) => appended,
             Some(Err(error)) => ready(Err(error.to_string())).boxed(),
             None => ready(Err(NO_MEMORY.into())).boxed(),
         };
         self.follower.start(appended, charge.unwrap_or_default(), reply);
     }
 
-    /// Returns the append in the content of a call, and its memory.
-    async fn receive_large_entry(&self, request: &mut Request) -> io::Result<(Append<R::Types>, Charge)> {
-        let leader = request.from;
-        let charge = |bytes| {
-            self.follower.check_room().ok()?;
-            Charge::new(&self.sender, leader, self.group, bytes)
-        };
-        let (part, charge) = large_entry::receive(request.take_content()?, charge).await?;
-        Ok((tokio::task::spawn_blocking(move || decode_part(&part)).await??, charge))
+    /// Decodes entries outside of the event loop, and then passes their append to Raft.
+    async fn append_large(
+        self: Arc<Self>,
+        header: Append<R::Types>,
+        data: Vec<Vec<u8>>,
+    ) -> Appended<R::Types> {
+        let decoded = spawn_blocking(|| read_entries(header, data.into_iter())).await;
+        let append = decoded.unwrap_or_else(|error| Err(error.into())).map_err(|error| error.to_string())?;
+        self.raft.append(append).await
     }
 
     async fn handle(&self, endpoint: Endpoint, request: &mut Request) -> Handled<Vec<u8>> {

@@ -4,7 +4,6 @@
 //! if its follower is silent, and lacks entries that are in a snapshot. The parts without a response become the
 //! backlog of the group. Nothing more is sent until the follower has responded to them, so no copies pile up.
 
-use crate::limits::PATIENCE;
 use crate::peer::Peer;
 use crate::task::Task;
 use std::future::Future;
@@ -56,13 +55,18 @@ impl Stalls {
         self.needed.store(silence.as_secs(), Ordering::Relaxed);
     }
 
-    /// Begins a backlog after `silence`. It lasts until `responses` ends.
-    pub(crate) fn begin(&self, silence: Duration, responses: impl Future<Output = ()> + Send + 'static) {
+    /// Begins a backlog after `silence`. It lasts until `responses` ends, at most for `patience`.
+    pub(crate) fn begin(
+        &self,
+        silence: Duration,
+        patience: Duration,
+        responses: impl Future<Output = ()> + Send + 'static,
+    ) {
         let ends = self.peer.backlogs.add(self.group);
         let backlog = Backlog { peer: self.peer.clone(), group: self.group, _ends: ends };
         let (needed, began) = (self.needed.clone(), Instant::now());
         let task = Task::spawn(async move {
-            let _ = tokio::time::timeout(PATIENCE, responses).await;
+            let _ = tokio::time::timeout(patience, responses).await;
             needed.store((silence + began.elapsed()).as_secs(), Ordering::Relaxed);
             drop(backlog);
         });

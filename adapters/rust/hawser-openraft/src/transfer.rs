@@ -46,7 +46,7 @@ pub(crate) struct Turn<'a> {
 }
 
 impl Turn<'_> {
-    /// Makes a call with content, and counts the reads of the content in `reads`.
+    /// Makes a call with content.
     pub(crate) async fn call(
         mut self,
         node: &Node,
@@ -54,9 +54,9 @@ impl Turn<'_> {
         endpoint: &str,
         request: &[u8],
         content: impl AsyncRead + Unpin,
-        reads: &AtomicU64,
     ) -> Result<Vec<u8>, CallError> {
-        let mut content = Counted { content: Some(content), reads };
+        let reads = AtomicU64::new(0);
+        let mut content = Counted { content: Some(content), reads: &reads };
         let mut call = pin!(node.call_with_content(peer, endpoint, request, &mut content, STALL, PATIENCE));
         while self.moving.is_some() {
             let before = reads.load(Ordering::Relaxed);

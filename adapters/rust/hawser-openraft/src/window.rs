@@ -3,12 +3,12 @@
 //! Each stream may take as much as is left free, so stalled groups leave room for the others. No stream waits
 //! for another one: it can always have one part open, and so its own responses wake it.
 
-use crate::limits::PART_BYTES;
+use crate::limits::LARGE_BYTES;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
 
-/// The largest window. A single stream gets half of it.
-const BYTES_MAX: usize = 32 * PART_BYTES;
+/// The largest window. A single stream gets half of it. It must be full after [`LARGE_BYTES`].
+const BYTES_MAX: usize = LARGE_BYTES;
 /// The window is at most this fraction of `memory_bytes_max`.
 const PARTS_OF_MEMORY: u64 = 8;
 /// A stream gets this fraction of a window that is full, so that small entries still travel together.

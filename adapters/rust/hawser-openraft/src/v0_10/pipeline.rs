@@ -3,7 +3,6 @@
 use super::source::Source;
 use crate::client::Client;
 use crate::encoding::decode;
-use crate::limits::PATIENCE;
 use crate::memory::{cost_of, NO_MEMORY};
 use crate::message::{index_of, Outcome};
 use crate::outlet::Outlet;
@@ -30,7 +29,7 @@ const PERIOD: Duration = Duration::from_secs(1);
 
 type Response<C> = Rpc<C, StreamAppendResult<C>>;
 
-/// A message or a large entry without a response.
+/// A message without a response.
 struct Part<C: RaftTypeConfig> {
     /// The end of the follower's log if it accepts the part.
     last: Option<LogIdOf<C>>,
@@ -118,10 +117,7 @@ impl<C: RaftTypeConfig> Pipeline<C> {
     fn leave_backlog(self) {
         let Pipeline { mut outlet, open, share, stalls, silence, .. } = self;
         let mut ends = Vec::from_iter(open.iter().map(|part| index_of::<C>(&part.last)));
-        if outlet.drop_waiting_entry(ends.len()) {
-            ends.pop();
-        }
-        stalls.begin(silence, async move {
+        stalls.begin(silence, outlet.patience(), async move {
             while !ends.is_empty() {
                 match std::future::poll_fn(|context| outlet.poll(context, ends.len())).await {
                     Outcome::Stored(index) => ends.retain(|end| *end > index),
@@ -250,9 +246,9 @@ impl<C: RaftTypeConfig> Pipeline<C> {
             if self.pace.input().has_raft_ended(context) {
                 return Poll::Ready("the Raft has ended");
             }
-            self.silence = if self.outlet.has_moved() { Duration::ZERO } else { self.silence + PERIOD };
-            if self.silence > PATIENCE {
-                return Poll::Ready("the follower has not responded for 10 minutes");
+            self.silence += PERIOD;
+            if self.silence > self.outlet.patience() {
+                return Poll::Ready("the follower has not responded for 10 minutes or more");
             }
             // openraft purges only entries that are in a snapshot.
             let snapshot_end =

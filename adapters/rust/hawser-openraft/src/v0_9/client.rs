@@ -6,7 +6,6 @@
 use crate::client::{Client, Later};
 use crate::encoding::{decode, encode};
 use crate::endpoint::Endpoint;
-use crate::limits::PATIENCE;
 use crate::memory::NO_MEMORY;
 use crate::message::Outcome;
 use crate::replication::Replication;
@@ -116,9 +115,9 @@ impl<C: RaftTypeConfig, D> Client<C, D> {
     async fn replicate(&mut self, append: Append<C>, option: &RPCOption) -> Response<C> {
         let replication = self.replication();
         poll_fn(|context| replication.poll(context)).now_or_never();
-        match replication.open_for() {
-            Some(time) if time < PATIENCE => return self.wait_for_part(append, option).await,
-            Some(_) => replication.end(),
+        match replication.is_overdue() {
+            Some(false) => return self.wait_for_part(append, option).await,
+            Some(true) => replication.end(),
             None => {}
         }
         let to_confirm = match &replication.outcome {

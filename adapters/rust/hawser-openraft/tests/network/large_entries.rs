@@ -1,13 +1,16 @@
-//! Tests entries above `message_bytes_max`.
+//! Tests entries that are encoded on another thread, and entries above `message_bytes_max`.
 
-use crate::appends::{append, client_of, ended, id, last_result, Append, Network, PATIENCE};
-use crate::cluster::{config, connect, expect_applied, start, write, Server};
+use crate::appends::{append, client_of, ended, id, send, Append, Network};
+use crate::cluster::{config, connect, expect_applied, start, write};
 use crate::programs::lead;
-use hawser::{Lane, Options};
+use futures::StreamExt;
+use hawser::Options;
 use openraft::EntryPayload;
 use openraft_memstore::ClientRequest;
 
 const LIMIT: usize = 1 << 20;
+/// An entry of this size is encoded and decoded on another thread.
+const LARGE: usize = 33 << 20;
 
 fn request_of(bytes: usize) -> ClientRequest {
     let status = "0123456".repeat(bytes / 7) + &"x".repeat(bytes % 7);
@@ -21,51 +24,43 @@ pub fn append_with(indexes: std::ops::Range<u64>, bytes: usize) -> Append {
     append
 }
 
-fn network_with(id: u64, limit: usize) -> Network {
-    Network::new(Options::new(id, "test").set("message_bytes_max", &limit.to_string())).unwrap()
-}
-
-async fn server_with(id: u64, limit: usize) -> Server {
-    start(id, network_with(id, limit).group(7), config()).await
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn entry_of_twice_the_limit_of_either_member_commits_among_small_ones() {
-    for limits in [[LIMIT, LIMIT], [LIMIT, 8 * LIMIT], [8 * LIMIT, LIMIT]] {
-        let servers = [server_with(1, limits[0]).await, server_with(2, limits[1]).await];
-        let [leader, follower] = &servers;
-        connect(&servers);
-        lead(leader).await;
-        leader.raft.add_learner(2, (), true).await.unwrap();
-        leader.raft.change_membership([1, 2], false).await.unwrap();
-        let large = async {
-            write(leader, 3).await;
-            leader.raft.client_write(request_of(2 * LIMIT)).await.unwrap()
-        };
-        ended(async { tokio::join!(write(leader, 20), large) }).await;
-        expect_applied(follower, ended(write(leader, 1)).await).await;
-        let state = follower.state_machine.get_state_machine().await;
-        assert!(state.client_status["large"] == request_of(2 * LIMIT).status, "{limits:?}");
+async fn large_entry_commits_among_small_ones() {
+    let server = |id| start(id, Network::new(Options::new(id, "test")).unwrap().group(7), config());
+    let servers = [server(1).await, server(2).await];
+    let [leader, follower] = &servers;
+    connect(&servers);
+    lead(leader).await;
+    leader.raft.add_learner(2, (), true).await.unwrap();
+    leader.raft.change_membership([1, 2], false).await.unwrap();
+    let large = async {
+        write(leader, 3).await;
+        leader.raft.client_write(request_of(LARGE)).await.unwrap()
+    };
+    ended(async { tokio::join!(write(leader, 20), large) }).await;
+    expect_applied(follower, ended(write(leader, 1)).await).await;
+    let state = follower.state_machine.get_state_machine().await;
+    assert!(state.client_status["large"] == request_of(LARGE).status);
+}
+
+#[tokio::test]
+async fn entry_above_the_limit_of_either_member_fails_after_earlier_entries_are_confirmed() {
+    for (strict, bytes) in [(1, LIMIT), (2, LIMIT), (1, LARGE), (2, LARGE)] {
+        let [leader, follower] = [1, 2].map(|id| {
+            let options = Options::new(id, "test");
+            let limited = options.clone().set("message_bytes_max", &LIMIT.to_string());
+            Network::new(if id == strict { limited } else { options }).unwrap()
+        });
+        leader.node().set_peer(2, &follower.node().address()).unwrap();
+        let _follower = start(2, follower, config()).await;
+        let mut client = client_of(&leader, 2).await;
+        let mut both = append_with(0..2, bytes);
+        both.entries[0].payload = EntryPayload::Blank;
+        let mut results = ended(send(&mut client, vec![both]).await.collect::<Vec<_>>()).await;
+        assert_eq!(results.remove(0).unwrap(), Ok(Some(id(0))));
+        // The next stream reports the cause.
+        results = ended(send(&mut client, vec![append_with(1..2, bytes)]).await.collect()).await;
+        let error = results.remove(0).unwrap_err().to_string();
+        assert!(error.contains("TooLarge"), "{bytes} bytes, limit at node {strict}: {error}");
     }
-}
-
-#[tokio::test]
-async fn entries_of_each_size_near_the_limit_arrive_in_order() {
-    const LOWEST: usize = 64 << 10;
-    let (leader, follower) = (network_with(1, LOWEST), network_with(2, LOWEST));
-    leader.node().set_peer(2, &follower.node().address()).unwrap();
-    let _follower = start(2, follower, config()).await;
-    // The encoding of an entry adds about 90 bytes, and Hawser adds 266.
-    let sizes = LOWEST - 400..LOWEST - 320;
-    let appends = (0..).zip(sizes).map(|(index, bytes)| append_with(index..index + 1, bytes));
-    assert_eq!(last_result(&mut client_of(&leader, 2).await, appends.collect()).await, Ok(Some(id(79))));
-}
-
-/// A leader of 0.3.5 sends no large entry without this response.
-#[tokio::test]
-async fn question_about_large_entries_gets_response() {
-    let (leader, follower) = (network_with(1, LIMIT), server_with(2, LIMIT).await);
-    leader.node().set_peer(2, &follower.network.node().address()).unwrap();
-    let asked = leader.node().call(2, "openraft.large.ask", &7_u64.to_le_bytes(), Lane::Urgent, PATIENCE);
-    asked.await.unwrap();
 }

@@ -101,7 +101,7 @@ async fn unknown_node_reaches_raft_but_not_program() -> Outcome<()> {
     for name in ["write", "transfer", "openraft.transfer"] {
         assert!(is_denied(name).await, "{name}");
     }
-    for name in ["join", "vote", "prevote", "heartbeat", "append", "openraft.vote", "openraft.large.ask"] {
+    for name in ["join", "vote", "prevote", "heartbeat", "append", "openraft.vote"] {
         assert!(!is_denied(name).await, "{name}");
     }
     lead(&leader).await;

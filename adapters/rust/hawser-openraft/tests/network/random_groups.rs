@@ -27,6 +27,8 @@ const DEADLINE: Duration = Duration::from_secs(120);
 const DISKS: usize = 3;
 /// The lowest `message_bytes_max`. A node has this limit, or twice as much.
 const LIMIT: usize = 64 << 10;
+/// The largest write, which leaves room for its encoding and for the fields of its message.
+const CONTENT_BYTES_MAX: usize = LIMIT - 600;
 
 struct Random(DefaultHasher);
 
@@ -51,9 +53,8 @@ impl Random {
 fn content_of(number: usize) -> String {
     let mut random = Random::new(number);
     let bytes = match random.within(0..40) {
-        0 => random.within(LIMIT..5 * LIMIT),
-        1 => random.within(1..3) * LIMIT - random.within(0..600),
-        2..6 => random.within(0..LIMIT),
+        0..2 => CONTENT_BYTES_MAX - random.within(0..600),
+        2..6 => random.within(0..CONTENT_BYTES_MAX),
         _ => random.within(0..200),
     };
     let mut content = String::from_iter((0..=bytes / 64).map(|piece| format!("{number:>32}{piece:>32}")));

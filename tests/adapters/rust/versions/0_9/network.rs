@@ -40,7 +40,7 @@ async fn start(options: Options) -> Result<Server, ServeError> {
         max_in_snapshot_log_to_keep: 0,
         ..Default::default()
     };
-    let network = Network::new(options.message_bytes_max(2 << 20)).unwrap();
+    let network = Network::new(options).unwrap();
     let store = MemStore::new_async().await;
     let (log, state_machine) = Adaptor::new(store.clone());
     Ok(Server { raft: network.start_raft(config, log, state_machine).await?, store, network })
@@ -75,7 +75,7 @@ async fn follower_gets_snapshot_entries_of_any_size_and_concurrent_reads() {
     ended(leader.raft.add_learner(2, (), true)).await.unwrap();
     follower.expect(last, 100).await;
     ended(leader.raft.change_membership([1, 2], false)).await.unwrap();
-    for (serial, bytes) in (1..).zip([1, 1 << 20, 3 << 20, 2]) {
+    for (serial, bytes) in (1..).zip([1, 1 << 20, 33 << 20, 2]) {
         follower.expect(leader.write(serial, bytes).await, bytes).await;
     }
     try_join_all((0..64).map(|_| leader.raft.ensure_linearizable())).await.unwrap();
