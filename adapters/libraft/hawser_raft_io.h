@@ -29,8 +29,8 @@
  * buffer and counted the entry, so its server must be restarted. The limits in the options bound
  * the memory that a slow follower takes in the transport, but not the length of libraft's log. A
  * follower accepts no further entries while those that wait for its disk take a third of
- * memory_bytes_max. An entry above message_bytes_max of either server travels like a snapshot, and
- * later entries wait for it.
+ * memory_bytes_max. An entry above message_bytes_max of either server is refused and logged. That
+ * follower still gets heartbeats, but no later entry until a snapshot has replaced the large one.
  *
  * With libraft 0.22, the adapter adds heartbeats, so that an occasional write need not wait for
  * libraft's next tick. That wait of up to 100 ms remains for the first write of a term, and if a
@@ -136,7 +136,7 @@ struct hawser_raft_io_options {
   const char* tls_ca_file;
   int allow_insecure_network;
   int grpc_only; /* Never use RDMA. */
-  /* Maximum size of a message, at most 500 MiB. A larger entry is sent as content. */
+  /* Maximum size of a message, and so of an entry. The default is the maximum, almost 2 GiB. */
   uint32_t message_bytes_max;
   uint32_t append_bytes_max;       /* Maximum bytes of entries in one message. */
   uint32_t append_queue_bytes_max; /* Maximum bytes of entries queued for one follower. */

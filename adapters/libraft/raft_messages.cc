@@ -291,6 +291,11 @@ absl::Status RaftMessageOfView(const MessageView& view, const char* address,
       message->append_entries.prev_log_term = view.log_term;
       message->append_entries.leader_commit = CommitWithin(view);
       return CopyEntries(view, &message->append_entries);
+    case MessageType::kHeartbeat:
+      message->type = RAFT_IO_APPEND_ENTRIES;
+      message->append_entries = {};
+      message->append_entries.term = view.term;
+      return absl::OkStatus();
     case MessageType::kAppResp:
       message->type = RAFT_IO_APPEND_ENTRIES_RESULT;
       message->append_entries_result.term = view.term;

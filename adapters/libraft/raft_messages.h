@@ -5,6 +5,8 @@
 //
 // - AppendEntries is a MsgApp with `index` and `log_term` of the entry before, and `commit`.
 //   Entries have the types 0 (command), 1 (barrier) and 2 (change).
+// - A MsgHeartbeat, which only the adapter sends, becomes an empty AppendEntries at the index 0.
+//   That matches every log and commits nothing, so it can overtake other appends.
 // - AppendEntriesResult is a MsgAppResp whose `index` is last_log_index. In a rejection, `reject`
 //   is set, `index` is `rejected`, and `reject_hint` is last_log_index. The context "disk full"
 //   is that of disk_capacity.h.
@@ -17,8 +19,7 @@
 // - TimeoutNow is a MsgTimeoutNow with `index` and `log_term` of the last entry.
 //
 // Appends use the lane APPEND, snapshots BULK, and all others URGENT. The entries of a received
-// append are copied into two blocks of raft_malloc. An entry that is too large for a message is
-// the content of a call to "libraft.append" (large_entry.h).
+// append are copied into two blocks of raft_malloc.
 
 #include <cstddef>
 #include <cstdint>

@@ -42,6 +42,7 @@ void SendRequests::Released(void* argument) {
   SendRequests* const self = request->owner;
   Destination& destination = self->destinations_[request->node];
   destination.held_bytes -= request->held_bytes;
+  destination.stalled = false;
   if (destination.last_held == request) destination.last_held = nullptr;
   request->released = true;
   if (!request->transfer || request->settled) self->due_.push_back(request);
@@ -50,6 +51,15 @@ void SendRequests::Released(void* argument) {
 uint64_t SendRequests::held_bytes(NodeId node) const {
   const auto found = destinations_.find(node);
   return found == destinations_.end() ? 0 : found->second.held_bytes;
+}
+
+std::vector<NodeId> SendRequests::TakeStalled() {
+  std::vector<NodeId> nodes;
+  for (auto& [node, destination] : destinations_) {
+    if (destination.stalled) nodes.push_back(node);
+    destination.stalled = destination.held_bytes > 0;
+  }
+  return nodes;
 }
 
 bool SendRequests::RepeatsHeldProbe(const SendRequest& request) const {

@@ -29,8 +29,7 @@ struct SendRequest {
   bool append = false;
   // The term of an append with entries, and the index before them.
   std::pair<raft_term, raft_index> place;
-  // True for a snapshot or a large entry. Its callback waits until its transfer has ended
-  // (`settled`).
+  // True for a snapshot. Its callback waits until its transfer has ended (`settled`).
   bool transfer = false;
   bool released = false;  // Hawser has released the Hold.
   bool settled = false;
@@ -44,9 +43,9 @@ struct SendRequest {
 // libraft has loaded at its start are copied, because it can free them earlier.
 //
 // The status of a callback is 0, or RAFT_NOCONNECTION if the connection to the node was lost before
-// the request was complete; libraft then probes the node. A snapshot or a large entry is complete
-// when the adapter of the follower has passed it to libraft. Other requests are complete when
-// Hawser has released their bytes.
+// the request was complete; libraft then probes the node. A snapshot is complete when the adapter
+// of the follower has passed it to libraft. Other requests are complete when Hawser has released
+// their bytes.
 //
 // Each ServerNetwork owns one. Must be used on the thread that runs the libuv loop.
 class SendRequests {
@@ -77,6 +76,9 @@ class SendRequests {
   // Returns the bytes of entries to `node` that Hawser has not released yet.
   uint64_t held_bytes(NodeId node) const;
 
+  // Returns the nodes whose entries Hawser has held since the last call, without releasing any.
+  std::vector<NodeId> TakeStalled();
+
   // Returns true if libraft probes the node of `request`, and the last append that Hawser has
   // accepted for this node has the same place and was not released yet.
   bool RepeatsHeldProbe(const SendRequest& request) const;
@@ -99,6 +101,7 @@ class SendRequests {
     uint64_t held_bytes = 0;
     uint64_t outages = 0;
     const SendRequest* last_held = nullptr;  // Null once it is released or lost.
+    bool stalled = false;  // TakeStalled has seen held entries, and none was released since.
   };
 
   static void Released(void* argument);

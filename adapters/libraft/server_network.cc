@@ -10,7 +10,6 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "adapters/libraft/follower_progress.h"
-#include "adapters/libraft/large_entry.h"
 #include "base/log.h"
 #include "transport/internal/adapter_api.h"
 
@@ -100,16 +99,6 @@ std::unique_ptr<char[]> MoveToCopy(std::vector<EntryView>* entries) {
   return copy;
 }
 
-// Returns the heartbeat with which a pipelining leader follows `message`, an append with entries.
-raft_message HeartbeatAfter(raft_message message) {
-  raft_append_entries& append = message.append_entries;
-  append.prev_log_index += append.n_entries;
-  append.prev_log_term = append.entries[append.n_entries - 1].term;
-  append.entries = nullptr;
-  append.n_entries = 0;
-  return message;
-}
-
 // Creates a transport that reports `address` to its peers, as raft_uv does. A server that joins has
 // no other source for raft_leader, and behind sidecars all servers listen at the same address.
 absl::StatusOr<std::unique_ptr<Transport>> CreateTransport(const Options& options,
@@ -133,7 +122,6 @@ ServerNetwork::ServerNetwork(raft_io* io, const RaftIoOptions& options)
     : io_(io),
       options_(options),
       requests_([this](NodeId node) { return Pipelines(*server(), node); }),
-      large_entry_sender_(io, &requests_),
       snapshot_sender_(io, &requests_),
       snapshot_installer_(io, &members_),
       leader_watch_(io, options.group) {
@@ -150,6 +138,10 @@ absl::Status ServerNetwork::Open(raft_id id, const char* address) {
     return absl::InvalidArgumentError(
         "listen_address would bypass the application's raft_uv_transport; leave it empty");
   }
+  if (options_.transport.flow_rules) {
+    return absl::InvalidArgumentError(
+        "flow_rules is for the protocol of etcd-raft, which libraft does not follow; leave it off");
+  }
   if (admission_ && options_.transport.tls()) {
     const LogScope log(id, &options_.transport.log_sink);
     Log(LogLevel::kWarning,
@@ -160,14 +152,7 @@ absl::Status ServerNetwork::Open(raft_id id, const char* address) {
   transport_ = *std::move(transport);
   // Like a queue of the transport, snapshots for a stalled disk leave half of the memory free.
   snapshot_installer_.set_waiting_bytes_max(options_.transport.memory_bytes_max_or_default() / 2);
-  EndpointOptions callers;
-  callers.provisional = true;  // A server that joins does not know its leader as a peer.
-  return transport_->RegisterContentEndpoint(
-      kLargeEntryEndpoint,
-      [this](const Caller& caller, absl::string_view request) {
-        return OnLargeEntry(caller.node, request);
-      },
-      callers);
+  return absl::OkStatus();
 }
 
 absl::Status ServerNetwork::Start(raft_io_recv_cb receive) {
@@ -216,11 +201,16 @@ void ServerNetwork::SendAppend(SendRequest* request, const raft_message& message
   const unsigned count = EntriesWithin(append, bytes_max, [&](size_t entries) {
     return transport_->PayloadBytesMax(request->node, entries);
   });
-  if (count == 0) return SendLargeEntry(request, message);
+  if (count == 0) return SendTooLarge(request, message);
   request->place = {append.term, append.prev_log_index};
   // libraft repeats a probe with each heartbeat. On a slow link, the copies would fill the queue,
   // and each step of the search for the end of a follower's log would wait behind them.
   if (requests_.RepeatsHeldProbe(*request)) return requests_.Finish(request, 0);
+  if (raft_message empty = message;
+      large_appends_.ReplaceRepetition(request->node, &empty.append_entries)) {
+    PassCopy(empty, /*count=*/0);
+    return requests_.Finish(request, RAFT_NOCONNECTION);
+  }
   for (unsigned i = 0; i < count; ++i) request->held_bytes += append.entries[i].buf.len;
   const uint64_t held_bytes = requests_.held_bytes(request->node);
   raft_index& sent_until = sent_until_[request->node];
@@ -244,28 +234,34 @@ void ServerNetwork::SendAppend(SendRequest* request, const raft_message& message
   // Reports an error for an append that was cut: libraft then probes and sends the rest again.
   if (count < append.n_entries) request->status = RAFT_NOCONNECTION;
   requests_.Held(lender);
+  if (request->held_bytes > options_.append_bytes_max) {
+    large_appends_.OnSent(request->node, append, count);
+  }
   // libraft frees a batch twice if two sends refer to it when the log no longer does.
   if (lender != request) requests_.Finish(request, request->status);
   sent_until = append.prev_log_index + count;
 }
 
-void ServerNetwork::SendLargeEntry(SendRequest* request, const raft_message& message) {
-  const raft_append_entries& append = message.append_entries;
-  raft_message heartbeat = HeartbeatAfter(message);
-  const bool must_send =
-      large_entry_sender_.MustSend(request->node, append, &heartbeat.append_entries);
-  const SendResult result = PassHeartbeat(heartbeat);
-  if (result != SendResult::kAccepted) return Refuse(request, message, SendResultName(result));
-  if (!must_send) return requests_.Finish(request, RAFT_NOCONNECTION);
-  MessageView view;
-  const absl::Status shown =
-      ViewOfRaftMessage(options_.transport.node_id, message, 1, &parts_, &view);
-  if (!shown.ok()) return Refuse(request, message, shown.message());
-  SendRequest* const lender = LenderOf(request, append, 1);
-  if (lender == nullptr) return Refuse(request, message, kNoMemoryForCopy);
-  if (append.n_entries > 1) request->status = RAFT_NOCONNECTION;
-  large_entry_sender_.Send(transport_.get(), options_.group, view, lender);
-  if (lender != request) requests_.Finish(request, request->status);
+// The transport refuses the entry, and reports its size and the limit to the operator. libraft then
+// sends nothing but this append to the follower, which needs a heartbeat in its place.
+void ServerNetwork::SendTooLarge(SendRequest* request, const raft_message& message) {
+  PassCopy(message, /*count=*/1);
+  PassCopy(message, /*count=*/0);
+  requests_.Finish(request, RAFT_NOCONNECTION);
+}
+
+// The heartbeats of libraft are appends, so they wait behind a large entry.
+void ServerNetwork::SendUrgentHeartbeats() {
+  const std::vector<NodeId> stalled = requests_.TakeStalled();
+  if (server()->state != RAFT_LEADER || has_failed()) return;
+  for (const NodeId node : stalled) {
+    MessageView heartbeat;
+    heartbeat.type = MessageType::kHeartbeat;
+    heartbeat.from = options_.transport.node_id;
+    heartbeat.to = node;
+    heartbeat.term = server()->current_term;
+    if (transport_->Send(node, options_.group, heartbeat) == SendResult::kAccepted) sent_ = true;
+  }
 }
 
 SendRequest* ServerNetwork::LenderOf(SendRequest* request, const raft_append_entries& append,
@@ -292,7 +288,6 @@ void ServerNetwork::SendSnapshot(SendRequest* request, const raft_message& messa
   }
   const absl::string_view data = std::exchange(parts_.snapshot.data, {});
   sent_ = true;
-  large_entry_sender_.Cancel(transport_.get(), request->node);
   snapshot_sender_.Send(transport_.get(), options_.group, view, data, request);
 }
 
@@ -309,11 +304,11 @@ void ServerNetwork::SendSmall(SendRequest* request, const raft_message& message)
   requests_.Finish(request, 0);
 }
 
-SendResult ServerNetwork::PassHeartbeat(const raft_message& heartbeat) {
+SendResult ServerNetwork::PassCopy(const raft_message& message, unsigned count) {
   MessageView view;
   const absl::Status shown =
-      ViewOfRaftMessage(options_.transport.node_id, heartbeat, 0, &parts_, &view);
-  return shown.ok() ? Pass(heartbeat, view, Hold()) : SendResult::kMalformed;
+      ViewOfRaftMessage(options_.transport.node_id, message, count, &parts_, &view);
+  return shown.ok() ? Pass(message, view, Hold()) : SendResult::kMalformed;
 }
 
 SendResult ServerNetwork::Pass(const raft_message& message, const MessageView& view, Hold hold) {
@@ -358,7 +353,7 @@ void ServerNetwork::BeforeTick() {
   const LogScope log(options_.transport.node_id, &options_.transport.log_sink);
   UpdateMembers();
   disk_capacity_.Observe(*server());
-  large_entry_sender_.CancelOutdated(transport_.get());
+  SendUrgentHeartbeats();
   snapshot_sender_.RestartTimeLimits(transport_.get());
   matched_log_.set_receives_snapshot(true);
   snapshot_installer_.Advance(receive_);
@@ -373,7 +368,6 @@ void ServerNetwork::UpdateMembers() {
       AddPeer(change.node, change.address.c_str());
       continue;
     }
-    large_entry_sender_.Cancel(transport_.get(), change.node);
     transport_->RemovePeer(change.node).IgnoreError();  // AddPeer has added it.
     requests_.OnOutage(change.node);
   }
@@ -428,7 +422,6 @@ void ServerNetwork::LogError(absl::string_view text) const {
 void ServerNetwork::Stop() {
   if (transport_ == nullptr) return;
   transport_->Resign();
-  large_entry_sender_.Clear();
   transport_->Stop(absl::ZeroDuration());
   if (admission_) admission_->Stop();
   requests_.Cancel();
@@ -507,6 +500,8 @@ void ServerNetwork::Receive(NodeId from, GroupId group, const MessageView& view)
   if (view.type == MessageType::kSnap) {
     return LogDropped(from, "a message", "a snapshot must be sent with SendSnapshot");
   }
+  // libraft rejects an append by naming its index, so it would seem to confirm one with index 0.
+  if (view.type == MessageType::kHeartbeat && view.term < server()->current_term) return;
   raft_message message;
   MemoryCharge charge;
   if (has_failed() || !ReadWithinMemory(from, group, view, &message, &charge)) return;
@@ -517,13 +512,12 @@ void ServerNetwork::Receive(NodeId from, GroupId group, const MessageView& view)
   requests_.Fire();
   disk_capacity_.Read(view, &message.append_entries_result);
   if (message.append_entries_result.rejected == 0) return receive_(io_, &message);
-  large_entry_sender_.OnRejection(from, message.append_entries_result.rejected);
+  large_appends_.OnRejection(from, message.append_entries_result.rejected);
   AmendRejection(&message);
   leader_watch_.PassRejection(receive_, &message);
 }
 
 void ServerNetwork::ReceiveAppend(raft_message* message, MemoryCharge charge) {
-  if (has_failed()) return FreeRaftMessage(message);
   const NodeId from = message->server_id;
   const raft_term term = message->append_entries.term;
   matched_log_.OnAppend(message->append_entries);
@@ -531,19 +525,6 @@ void ServerNetwork::ReceiveAppend(raft_message* message, MemoryCharge charge) {
   receive_(io_, message);
   received_entries_ = nullptr;
   leader_watch_.OnAppend(transport_.get(), from, term);
-}
-
-absl::StatusOr<CallContent> ServerNetwork::OnLargeEntry(NodeId from, absl::string_view request) {
-  const MemoryCharge charge = transport_->Charge(from, options_.group, LargeEntryBytes(request));
-  if (charge == nullptr) return absl::ResourceExhaustedError(kDiskIsBehind);
-  const auto receive = [this, charge](raft_message* append) {
-    append->server_address = members_.AddressOf(append->server_id);
-    received_ = true;
-    ReceiveAppend(append, charge);
-  };
-  auto writer = MakeLargeEntryWriter(from, options_.group, request, receive);
-  if (!writer.ok()) return writer.status();
-  return CallContent{nullptr, *std::move(writer)};
 }
 
 std::unique_ptr<ContentWriter> ServerNetwork::OnSnapshot(NodeId from, GroupId group,

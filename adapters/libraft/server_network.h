@@ -11,10 +11,9 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/status/status.h"
-#include "absl/status/statusor.h"
 #include "adapters/libraft/admission.h"
 #include "adapters/libraft/disk_capacity.h"
-#include "adapters/libraft/large_entry_sender.h"
+#include "adapters/libraft/large_appends.h"
 #include "adapters/libraft/leader_watch.h"
 #include "adapters/libraft/libraft.h"
 #include "adapters/libraft/matched_log.h"
@@ -59,8 +58,8 @@ class ServerNetwork final : public RaftHandler {
 
   void Send(raft_io_send* request, const raft_message& message, raft_io_send_cb callback);
 
-  // Applies changes of libraft's configuration to the transport's peers, and continues with
-  // snapshots. Must be called before every tick of libraft.
+  // Applies changes of libraft's configuration to the transport's peers, sends urgent heartbeats,
+  // and continues with snapshots. Must be called before every tick of libraft.
   void BeforeTick();
 
   // Polls the transport once, without waiting, and runs the callbacks of completed requests. Call
@@ -116,9 +115,10 @@ class ServerNetwork final : public RaftHandler {
 
   raft* server() const { return static_cast<raft*>(io_->data); }
   void SendAppend(SendRequest* request, const raft_message& message);
-  // Sends a heartbeat instead of an append whose first entry is too large for a message, and that
-  // entry as content unless it was sent before.
-  void SendLargeEntry(SendRequest* request, const raft_message& message);
+  // Handles an append whose first entry is above the limit of this server or of the follower.
+  void SendTooLarge(SendRequest* request, const raft_message& message);
+  // Sends a heartbeat to each follower whose appends have not advanced since the last tick.
+  void SendUrgentHeartbeats();
   // Returns the owner of the first `count` entries of `append`, which `parts_` must show:
   // `request`, or a new request with a copy of them. Returns nullptr if there is no memory for the
   // copy.
@@ -134,12 +134,10 @@ class ServerNetwork final : public RaftHandler {
   bool ReadWithinMemory(NodeId from, GroupId group, const MessageView& view, raft_message* message,
                         MemoryCharge* charge);
   void LogDropped(NodeId from, absl::string_view what, absl::string_view why);
-  // Handles a call to kLargeEntryEndpoint.
-  absl::StatusOr<CallContent> OnLargeEntry(NodeId from, absl::string_view request);
   void Receive(NodeId from, GroupId group, const MessageView& view);
   void ReceiveAppend(raft_message* message, MemoryCharge charge);
-  // Passes an append without entries to the transport.
-  SendResult PassHeartbeat(const raft_message& heartbeat);
+  // Passes a copy of `message` to the transport, with the first `count` entries of an append.
+  SendResult PassCopy(const raft_message& message, unsigned count);
   // Passes `view` to the transport. If the receiver is not a peer, adds it first.
   SendResult Pass(const raft_message& message, const MessageView& view, Hold hold);
   // Returns the transport's form of `address`, which `node` has in libraft.
@@ -156,7 +154,7 @@ class ServerNetwork final : public RaftHandler {
   SendRequests requests_;
   RaftMembers members_;
   ViewParts parts_;
-  LargeEntrySender large_entry_sender_;
+  LargeAppends large_appends_;
   MemoryCharge received_entries_;
   DiskCapacity disk_capacity_;
   SnapshotSender snapshot_sender_;

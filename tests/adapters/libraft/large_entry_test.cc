@@ -1,5 +1,8 @@
-// Tests clusters of the real libraft with entries and appends above the limits of a server.
+// Tests clusters of the real libraft with large entries, and with appends above a limit.
 
+#include <sys/socket.h>
+
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <utility>
@@ -63,15 +66,18 @@ class LargeEntryTest : public RaftClusterTest {
 };
 
 // The transfers take longer than an election timeout, in which libraft repeats the entry 20 times.
-TEST_F(LargeEntryTest, SlowEntryOfTwiceTheLimitIsSentOnceAndCausesNoElection) {
-  constexpr size_t kEntryBytes = 8 * kLimit;
-  settings_.io.transport.message_bytes_max = kEntryBytes / 2;
-  settings_.io.transport.peer_content_bytes_per_s_max = kEntryBytes / 3;
+TEST_F(LargeEntryTest, SlowEntryIsSentOnceAndCausesNoElection) {
+  constexpr size_t kEntryBytes = 12 << 20;
+  settings_.io.transport.link_policy = LinkPolicy::kGrpc;
   MakeCluster(settings_);
   RaftNode* const leader = AwaitLeader();
   ASSERT_NE(leader, nullptr);
   Write(leader, {24});
   const raft_term term = leader->server()->current_term;
+  const uint32_t bytes_per_s = kEntryBytes / 4;
+  for (int socket = 0; socket < 1024; ++socket) {
+    setsockopt(socket, SOL_SOCKET, SO_MAX_PACING_RATE, &bytes_per_s, sizeof bytes_per_s);
+  }
   Write(leader, {24, 24, kEntryBytes, 24, 24});
   Write(leader, {24});
   EXPECT_TRUE(leader->leads());
@@ -87,15 +93,11 @@ TEST_F(LargeEntryTest, ConsecutiveEntriesNearTheLimitCommit) {
   RaftNode* const leader = AwaitLeader();
   ASSERT_NE(leader, nullptr);
   Write(leader, {24});
-  Write(leader, {kLimit - 272});
-  for (const PeerStatus& peer : PeersOf(leader)) {
-    EXPECT_EQ(peer.calls_done[0], 0u) << "this entry fits into a message";
-  }
-  Write(leader, {kLimit - 264, kLimit - 272, kLimit - 8, kLimit, kLimit + 8, 2 * kLimit, 8});
+  Write(leader, {kLimit - 272, kLimit - 272, 8, kLimit - 272});
 }
 
 TEST_F(LargeEntryTest, EntriesThatWereLoadedFromTheDiskReachNewFollower) {
-  settings_.io.transport.message_bytes_max = kLimit;
+  settings_.io.append_bytes_max = kLimit;
   StartTwo(settings_.io.transport);
   RaftNode* leader = AwaitLeader();
   ASSERT_NE(leader, nullptr);
@@ -109,7 +111,9 @@ TEST_F(LargeEntryTest, EntriesThatWereLoadedFromTheDiskReachNewFollower) {
   StartThird();
 }
 
-TEST_F(LargeEntryTest, EntryAboveTheLimitOfOneFollowerReachesIt) {
+TEST_F(LargeEntryTest, FollowerWithTooLowALimitKeepsItsLeaderAndCatchesUpBySnapshot) {
+  settings_.snapshot_threshold = 32;
+  settings_.snapshot_trailing = 4;
   Options third = settings_.io.transport;
   third.message_bytes_max = kLimit;
   StartTwo(third);
@@ -118,7 +122,14 @@ TEST_F(LargeEntryTest, EntryAboveTheLimitOfOneFollowerReachesIt) {
   Write(leader, {24});
   StartThird();
   const raft_term term = leader->server()->current_term;
-  Write(leader, {24, 2 * kLimit, 24});
+  RaftNode* const limited = nodes_[2].get();
+  for (const size_t bytes : {size_t{24}, 2 * kLimit, size_t{24}}) {
+    ASSERT_TRUE(leader->Apply(commands_.emplace_back(bytes, 'x')));
+  }
+  ASSERT_TRUE(loop_.RunUntil([&] { return leader->applied() == commands_; }));
+  EXPECT_FALSE(loop_.RunUntil([&] { return limited->leader() == 0; }, absl::Seconds(3)));
+  EXPECT_EQ(limited->applied().size(), 2u);
+  Write(leader, std::vector<size_t>(40, 24));
   EXPECT_EQ(leader->server()->current_term, term);
 }
 

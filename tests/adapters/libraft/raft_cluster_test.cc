@@ -215,12 +215,10 @@ TEST_F(RaftClusterTest, LeadershipIsTransferred) {
   ExpectAllApplied();
 }
 
-// The second entry travels as content, behind all messages.
+// TimeoutNow could overtake the second entry.
 TEST_F(RaftClusterTest, TransferRightAfterAWriteSucceeds) {
-  RaftNode::Settings settings;
-  settings.io.transport.message_bytes_max = 64 << 10;
-  MakeCluster(settings);
-  for (const size_t bytes : {64, 200 << 10}) {
+  MakeCluster({});
+  for (const size_t bytes : {64, 2 << 20}) {
     RaftNode* const leader = AwaitLeader();
     ASSERT_NE(leader, nullptr);
     Commit(leader, 5);

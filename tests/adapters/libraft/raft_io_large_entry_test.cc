@@ -1,17 +1,12 @@
-// Tests how a raft_io sends and receives entries that are above a limit, or without memory.
+// Tests how a raft_io sends and receives entries that are large, above a limit, or without memory.
 
 #include <cstdint>
 #include <cstdlib>
-#include <memory>
-#include <optional>
 #include <string>
-#include <utility>
-#include <vector>
 
-#include "absl/base/config.h"
+#include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
 #include "tests/adapters/libraft/scripted_server.h"
-#include "transport/content_io.h"
 
 #ifndef HAWSER_LIBRAFT_0_22
 
@@ -38,27 +33,14 @@ class SmallHeap {
   raft_heap heap_{};
 };
 
-// Server 1 has the term 5, a clock that the test sets, and entries of 200,000 bytes.
+// Server 1 has the term 5, and entries of 200,000 bytes.
 class RaftIoLargeEntryTest : public ScriptedServerTest {
  protected:
-  void StartWithLimit(uint32_t message_bytes_max = 100'000) {
+  void StartWithLimit(uint32_t message_bytes_max) {
+    options_.append_bytes_max = 100'000;
     options_.transport.message_bytes_max = message_bytes_max;
     Start();
     server_.current_term = 5;
-    io_.time = [](raft_io* io) { return static_cast<RaftIoLargeEntryTest*>(Of(io))->now_ms_; };
-  }
-  // Lets server 2 accept large entries. Their transfers end when the test calls `arrived_`.
-  void AcceptLargeEntries() {
-    before_peer_starts_ = [this] {
-      const auto handler = [this](const Caller&, absl::string_view) {
-        ++transfers_;
-        const auto finished = [this](const std::string&, ContentWriter::Done done) {
-          arrived_.push_back(std::move(done));
-        };
-        return CallContent{nullptr, WriteMemory(data_.size(), finished)};
-      };
-      EXPECT_TRUE(peer_->RegisterContentEndpoint("libraft.append", handler).ok());
-    };
   }
   // Sends an append with the entries 8 and 9.
   const int* SendAppend() {
@@ -66,136 +48,71 @@ class RaftIoLargeEntryTest : public ScriptedServerTest {
     message.append_entries = {5, 7, 3, 9, entries_, 2};
     return Send(message);
   }
-  // Waits for the next message to server 2, which must be a heartbeat, and returns its index.
-  uint64_t NextHeartbeat() {
-    if (!RunUntil([&] { return peer_raft_.messages.size() > heartbeats_; })) return 0;
-    EXPECT_TRUE(peer_raft_.messages[heartbeats_].data.empty());
-    return peer_raft_.messages[heartbeats_++].index;
+  // Waits for the next append to server 2, and returns "<index>+<number of entries>".
+  std::string NextAppend() {
+    const auto has_append = [&] {
+      const auto& messages = peer_raft_.messages;
+      while (next_ < messages.size() && messages[next_].type != MessageType::kApp) ++next_;
+      return next_ < messages.size();
+    };
+    if (!RunUntil(has_append)) return "none";
+    const ReceivedMessage& append = peer_raft_.messages[next_++];
+    return absl::StrCat(append.index, "+", append.data.size());
   }
-  // Sends `data_` as the entry 8 of server 2, and returns the text of the result.
-  std::string CallOfPeer(uint64_t length, uint64_t group = 0, uint64_t type = 0) {
-    const uint64_t numbers[] = {group, 5, 7, 3, /*commit=*/20, 4, type, length};
-    std::optional<std::string> text;
-    peer_->CallWithContent(
-        1, "libraft.append",
-        absl::string_view(reinterpret_cast<const char*>(numbers), sizeof numbers),
-        {ReadMemory(data_, {}), nullptr}, absl::InfiniteFuture(),
-        [&](const CallResult& result) { text = std::string(result.text); });
-    EXPECT_TRUE(RunUntil([&] { return text.has_value(); }));
-    return text.value_or("no result");
+  // Sends a message of server 2 with the given fields. A response is a rejection.
+  void SendOfPeer(MessageType type, uint64_t term, uint64_t index) {
+    MessageView message;
+    message.type = type;
+    message.from = 2;
+    message.term = term;
+    message.index = index;
+    message.reject = type == MessageType::kAppResp;
+    ASSERT_EQ(peer_->Send(1, 0, message), SendResult::kAccepted);
   }
 
   std::string data_ = std::string(200'000, 'e');
   raft_entry entries_[2] = {{4, RAFT_COMMAND, {data_.data(), data_.size()}, nullptr},
                             {4, RAFT_COMMAND, {data_.data(), data_.size()}, nullptr}};
-  raft_time now_ms_ = 1000;
-  size_t heartbeats_ = 0;
-  int transfers_ = 0;
-  std::vector<ContentWriter::Done> arrived_;
+  size_t next_ = 0;
 };
 
 TEST_F(RaftIoLargeEntryTest, EntryIsSentAgainOnlyAfterTheFollowerHasRejectedIt) {
-  AcceptLargeEntries();
-  StartWithLimit();
-  Lead(kProbeState);
-  const int* const first = SendAppend();
-  ASSERT_TRUE(RunUntil([&] { return arrived_.size() == 1; }));
-  EXPECT_EQ(Await(SendAppend()), 0);
-  EXPECT_EQ(NextHeartbeat(), 9u);
-  EXPECT_EQ(NextHeartbeat(), 9u);
-  std::move(arrived_[0])(absl::OkStatus());
-  EXPECT_EQ(Await(first), 0);
-  EXPECT_EQ(Await(SendAppend()), 0);
-  EXPECT_EQ(NextHeartbeat(), 8u);
-  MessageView rejection;
-  rejection.type = MessageType::kAppResp;
-  rejection.from = 2;
-  rejection.index = 8;
-  rejection.reject = true;
-  ASSERT_EQ(peer_->Send(1, 0, rejection), SendResult::kAccepted);
-  ASSERT_TRUE(RunUntil([&] { return !received_.empty(); }));
-  EXPECT_EQ(transfers_, 1);
-  SendAppend();
-  EXPECT_TRUE(RunUntil([&] { return transfers_ == 2; }));
-}
-
-TEST_F(RaftIoLargeEntryTest, TransferEndsWithTheLeadership) {
-  AcceptLargeEntries();
-  StartWithLimit();
-  Lead(kProbeState);
-  const int* const status = SendAppend();
-  ASSERT_TRUE(RunUntil([&] { return arrived_.size() == 1; }));
-  server_.state = RAFT_FOLLOWER;
-  EXPECT_EQ(Await(status), 0);
-  EXPECT_FALSE(Logged("cannot send"));
-}
-
-TEST_F(RaftIoLargeEntryTest, FailedTransferIsLoggedAndRepeatedAfterADelay) {
-  StartWithLimit();
-  Lead(kPipelineState);
-  const auto calls = [this] { return peer_->Describe().peers[0].calls_received; };
-  EXPECT_EQ(Await(SendAppend()), RAFT_NOCONNECTION);
-  EXPECT_TRUE(Logged("cannot send the large entry 8 to server 2: "));
-  RunTicks(5);
-  const uint64_t calls_before = calls();
-  for (int i = 0; i < 10; ++i) EXPECT_EQ(Await(SendAppend()), RAFT_NOCONNECTION);
-  for (int i = 0; i < 11; ++i) EXPECT_EQ(NextHeartbeat(), 9u);
-  EXPECT_LE(calls(), calls_before + 1);
-  now_ms_ += 100;
-  EXPECT_EQ(Await(SendAppend()), RAFT_NOCONNECTION);
-  EXPECT_GT(calls(), calls_before);
-}
-
-TEST_F(RaftIoLargeEntryTest, ClosingCancelsTheTransferWithoutAWarning) {
-  AcceptLargeEntries();
-  StartWithLimit();
-  Lead(kProbeState);
-  const int* const status = SendAppend();
-  ASSERT_TRUE(RunUntil([&] { return arrived_.size() == 1; }));
-  Close();
-  EXPECT_EQ(*status, RAFT_CANCELED);
-  EXPECT_FALSE(Logged("cannot send"));
-}
-
-TEST_F(RaftIoLargeEntryTest, EntryAboveTheLimitOfTheFollowerIsContentFromTheStart) {
-  peer_options_.message_bytes_max = 64 * 1024;
-  AcceptLargeEntries();
   StartWithLimit(1 << 20);
   Lead(kProbeState);
+  EXPECT_EQ(Await(SendAppend()), 0);
+  EXPECT_EQ(NextAppend(), "7+1");
+  for (const uint64_t rejected : {6, 9, 8}) {
+    EXPECT_EQ(Await(SendAppend()), 0);
+    EXPECT_EQ(NextAppend(), "8+0");
+    received_.clear();
+    SendOfPeer(MessageType::kAppResp, 5, rejected);
+    ASSERT_TRUE(RunUntil([&] { return !received_.empty(); }));
+  }
   SendAppend();
-  EXPECT_TRUE(RunUntil([&] { return transfers_ == 1; }));
+  EXPECT_EQ(NextAppend(), "7+1");
+}
+
+TEST_F(RaftIoLargeEntryTest, EntryAboveTheLimitOfTheFollowerIsLoggedAndBecomesAHeartbeat) {
+  peer_options_.message_bytes_max = 64 * 1024;
+  StartWithLimit(1 << 20);
+  Lead(kPipelineState);
+  EXPECT_EQ(Await(SendAppend()), RAFT_NOCONNECTION);
+  EXPECT_EQ(NextAppend(), "7+0");
+  EXPECT_TRUE(RunUntil([&] { return Logged("message_bytes_max"); }));
   EXPECT_EQ(StreamTo(2).ledger.lost_total().messages, 0u);
 }
 
-TEST_F(RaftIoLargeEntryTest, ReceivedEntryCommitsNothingAfterItself) {
-  StartWithLimit();
-  EXPECT_EQ(CallOfPeer(data_.size()), "");
-  ASSERT_EQ(received_.size(), 1u);
-  EXPECT_EQ(received_[0].address, peer_->listen_address());
+TEST_F(RaftIoLargeEntryTest, UrgentHeartbeatIsAnEmptyAppendUnlessItsTermHasEnded) {
+  StartWithLimit(1 << 20);
+  SendOfPeer(MessageType::kHeartbeat, 4, /*index=*/7);
+  SendOfPeer(MessageType::kHeartbeat, 5, /*index=*/7);
+  ASSERT_TRUE(RunUntil([&] { return !received_.empty(); }));
+  ASSERT_EQ(received_[0].message.type, RAFT_IO_APPEND_ENTRIES);
   const raft_append_entries& append = received_[0].message.append_entries;
   EXPECT_EQ(append.term, 5u);
-  EXPECT_EQ(append.prev_log_index, 7u);
-  EXPECT_EQ(append.prev_log_term, 3u);
-  EXPECT_EQ(append.n_entries, 1u);
-  EXPECT_EQ(append.leader_commit, 8u);
-}
-
-TEST_F(RaftIoLargeEntryTest, EntryThatDiffersFromItsRequestIsRefused) {
-  StartWithLimit();
-  EXPECT_EQ(CallOfPeer(uint64_t{1} << 60), "the entry is shorter than announced");
-  EXPECT_EQ(CallOfPeer(8), "the content has more than 8 bytes");
-  EXPECT_EQ(CallOfPeer(data_.size(), /*group=*/9), "the entry is for another group");
-  EXPECT_EQ(CallOfPeer(data_.size(), 0, /*type=*/256), "the entry has an unknown type");
-  EXPECT_TRUE(received_.empty());
-}
-
-TEST_F(RaftIoLargeEntryTest, EntryWithoutMemoryFailsOnlyItsTransfer) {
-  StartWithLimit();
-  {
-    const SmallHeap heap(150'000);
-    EXPECT_NE(CallOfPeer(data_.size()).find("out of memory"), std::string::npos);
-  }
-  EXPECT_EQ(CallOfPeer(data_.size()), "");
+  EXPECT_EQ(append.prev_log_index, 0u);
+  EXPECT_EQ(append.leader_commit, 0u);
+  EXPECT_EQ(append.n_entries, 0u);
 }
 
 TEST_F(RaftIoLargeEntryTest, ReceivedAppendWithoutMemoryIsHeartbeat) {
@@ -211,18 +128,6 @@ TEST_F(RaftIoLargeEntryTest, ReceivedAppendWithoutMemoryIsHeartbeat) {
   EXPECT_EQ(received_[0].message.append_entries.n_entries, 0u);
   EXPECT_EQ(received_[0].message.append_entries.leader_commit, 7u);
 }
-
-// Sanitizers end the process when an allocation fails.
-#if !defined(ABSL_HAVE_ADDRESS_SANITIZER) && !defined(ABSL_HAVE_THREAD_SANITIZER)
-TEST_F(RaftIoLargeEntryTest, EntryOfBatchIsRefusedWithoutMemoryForItsCopy) {
-  StartWithLimit();
-  Lead(kPipelineState);
-  entries_[0].batch = data_.data();
-  entries_[0].buf.len = size_t{1} << 60;
-  EXPECT_EQ(Await(SendAppend()), RAFT_NOCONNECTION);
-  EXPECT_TRUE(Logged("out of memory while copying entries"));
-}
-#endif
 
 }  // namespace
 }  // namespace hawser::libraft

@@ -498,12 +498,19 @@ TEST_F(RaftIoTest, AddressAndCertificatesAreSetInC) {
 }
 
 TEST_F(RaftIoTest, LimitsInCHaveDefaultsAndAreChecked) {
-  EXPECT_EQ(c_options_.message_bytes_max, 256u << 20);
+  EXPECT_EQ(c_options_.message_bytes_max, kLargestMessageBytes);
   EXPECT_EQ(c_options_.append_bytes_max, 1u << 20);
   EXPECT_EQ(c_options_.append_queue_bytes_max, 8u << 20);
   c_options_.message_bytes_max = 1;
   EXPECT_EQ(InitInC(), RAFT_INVALID);
   EXPECT_NE(std::strstr(raft_errmsg(&server_), "message_bytes_max"), nullptr);
+}
+
+TEST_F(RaftIoTest, FlowRulesAreRefused) {
+  ASSERT_EQ(InitRaftIo(&io_, loop_.get(), directory_.Path("").c_str(), options_), 0);
+  ASSERT_EQ(hawser_raft_io_set_option(&io_, "flow_rules", "true"), 0);
+  EXPECT_NE(Init(), 0);
+  EXPECT_NE(std::strstr(raft_errmsg(&server_), "flow_rules"), nullptr);
 }
 
 TEST_F(RaftIoTest, ErrorMessageIsCutAndReplacesTheEarlierOne) {

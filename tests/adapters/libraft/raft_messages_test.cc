@@ -339,7 +339,7 @@ TEST(RaftMessagesTest, MalformedMessagesAreRefusedWithoutLeaks) {
   SnapshotView snapshot;
   snapshot.data = "content";
   MessageView view;
-  view.type = MessageType::kHeartbeat;
+  view.type = MessageType::kReadIndex;
   EXPECT_FALSE(RaftMessageOfView(view, kAddress, &message).ok());
   view.type = MessageType::kApp;
   view.index = 1;  // The entry is not the next one.

@@ -1,6 +1,7 @@
 #include "adapters/libraft/send_requests.h"
 
 #include <functional>
+#include <vector>
 
 #include "gtest/gtest.h"
 
@@ -60,6 +61,21 @@ TEST_F(SendRequestsTest, LostProbeCanBeRepeatedBeforeItsRelease) {
 }
 
 // libraft accesses its request after send has returned, so the callback must not run inside send.
+TEST_F(SendRequestsTest, NodeIsStalledOnlyWhileNoneOfItsEntriesIsReleased) {
+  Call calls[2];
+  SendRequest* const first = Append(&calls[0], 100);
+  SendRequest* const second = Append(&calls[1], 100);
+  EXPECT_TRUE(requests_.TakeStalled().empty());
+  EXPECT_EQ(requests_.TakeStalled(), std::vector<NodeId>{2});
+  Release(first);
+  EXPECT_TRUE(requests_.TakeStalled().empty());
+  EXPECT_EQ(requests_.TakeStalled(), std::vector<NodeId>{2});
+  Release(second);
+  EXPECT_TRUE(requests_.TakeStalled().empty());
+  EXPECT_TRUE(requests_.TakeStalled().empty());
+  requests_.Fire();
+}
+
 TEST_F(SendRequestsTest, CallbacksRunOnlyInFire) {
   Call call;
   requests_.Finish(requests_.Open(&call.request, &Call::Done, 2), RAFT_NOCONNECTION);
