@@ -38,11 +38,9 @@
 #include "adapters/nuraft/asio_options.h"
 #include "adapters/nuraft/context.h"  // IWYU pragma: export
 #include "adapters/nuraft/internal/appends.h"
-#include "adapters/nuraft/internal/content.h"
+#include "adapters/nuraft/internal/calls.h"
 #include "adapters/nuraft/internal/empty_appends.h"
 #include "adapters/nuraft/internal/forwards.h"
-#include "adapters/nuraft/internal/large_requests.h"
-#include "adapters/nuraft/internal/large_responses.h"
 #include "adapters/nuraft/internal/listening.h"
 #include "adapters/nuraft/internal/loop.h"
 #include "adapters/nuraft/internal/manager.h"
@@ -86,11 +84,11 @@ namespace hawser {
 //   requests end after auto_forwarding_req_timeout_, and pre-votes before the next election.
 // - A forwarded request ends when its leader is replaced (forwards.h). With fast_election, a
 //   forwarded write whose connection has ended waits for that, or until the leader is heard again.
-//   A write above message_bytes_max then always ends with FAILED, and never with NOT_LEADER.
 // - If NuRaft refuses a request or throws an exception, the request ends with server_error and the
 //   text of the exception. An exception of read_resp_meta_ also ends it with its text.
-// - A request or response above message_bytes_max travels as content, behind all other messages,
-//   and later requests of its group to that server wait for it.
+// - An append that is too long for the message_bytes_max of either server loses its last entries,
+//   which NuRaft sends next. If one entry, another request or a response is above that limit, the
+//   request ends at once.
 // - If the open requests have reached their share of memory_bytes_max, or a thread
 //   cannot be started, a request ends with that reason. NuRaft repeats all but forwarded requests.
 // - If a server leaves too many requests of a group without a response (open_requests.h), further
@@ -99,9 +97,8 @@ namespace hawser {
 //   starts again with the first object. The follower applies only a complete snapshot.
 //
 // Limits:
-// - Requests above message_bytes_max need twice their size in the receiver's memory. They travel as
-//   streamed bodies, so the rate limit content_bytes_per_s_max applies to them, and a low limit
-//   delays their commits.
+// - The leader copies an entry for each follower while it holds NuRaft's lock, and the follower
+//   copies it on the thread of the transport. Election timeouts must be longer than these copies.
 // - If you remove a server and add it again while earlier appends to it still have no response, you
 //   may have to call add_srv twice.
 // - memory_bytes_max does not count requests of up to 1 KiB, so only calls_max limits them. This
@@ -261,6 +258,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
         return refuse("the connection was lost after the last append");
       }
       if (Withdraws(request.get())) return;
+      NuRaftCutAppend(*owner_->transport_, peer->node, request.get());
       owner_->Send(group_, peer, channel_, executor_, request, when_done, timeout_ms);
     }
 
@@ -320,11 +318,9 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
       : options_(std::move(options)),
         resolver_(asio.custom_resolver_),
         metadata_(std::make_shared<NuRaftMetadata>(asio)),
-        large_responses_(std::make_shared<NuRaftLargeResponses>()),
         responses_(&options_, metadata_),
         sender_(&options_, &peers_),
-        servers_(&options_, metadata_, &loop_, large_responses_.get(), &own_timers_),
-        large_requests_(&options_, &servers_, &own_timers_),
+        servers_(&options_, metadata_, &loop_, &own_timers_),
         slow_appends_(&servers_, &own_timers_) {}
 
   // Implements Create. The options must have passed NuRaftCheckOptions.
@@ -358,24 +354,9 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
 
   absl::Status Init() {
     sender_.Init(transport_.get());
-    large_responses_->SetTransport(transport_.get());
     absl::Status status = servers_.Init(transport_.get());
     status.Update(servers_.Confirm(kNuRaftAppendsEndpoint));
     status.Update(slow_appends_.Init(transport_.get()));
-    EndpointOptions endpoint;
-    endpoint.provisional = true;
-    status.Update(transport_->RegisterContentEndpoint(
-        kNuRaftLargeRequestEndpoint,
-        [this](const Caller& caller, absl::string_view request) {
-          return large_requests_.Open(transport_.get(), caller.node, request);
-        },
-        endpoint));
-    status.Update(transport_->RegisterContentEndpoint(
-        kNuRaftLargeResponseEndpoint,
-        [this](const Caller& caller, absl::string_view request) {
-          return large_responses_->Open(caller.node, request);
-        },
-        endpoint));
     if (status.ok()) Tick();
     return status;
   }
@@ -411,8 +392,6 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     loop_.EndPolling();
     if (transport_ != nullptr) transport_->Stop(absl::ZeroDuration());
     own_timers_.StopTimers();
-    large_responses_->SetTransport(nullptr);
-    sender_.Stop();
     loop_.Stop();
     StopTimers();
     servers_.FinishRequests();
@@ -463,7 +442,6 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     FollowConfigurations();
     const LogScope scope = Scope();
     peers_.NextRound();
-    large_responses_->NextRound();
     ::nuraft::ptr<::nuraft::delayed_task> next = std::make_shared<NuRaftTask>([this] { Tick(); });
     own_timers_.schedule(next, NuRaftPeers::kRoundMs);
   }
@@ -560,7 +538,6 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   bool migrates_ = false;  // True if NuRaftMigration::Create has created this transport.
   bool finishes_ = false;  // True if NuRaftMigration::Finish has.
   std::atomic<uint64_t> last_client_{0};
-  const std::shared_ptr<NuRaftLargeResponses> large_responses_;
   NuRaftOwnTimers own_timers_;  // Their tasks never wait for a raft_server.
   NuRaftLoop loop_;
   const std::shared_ptr<NuRaftManager> manager_ = std::make_shared<NuRaftManager>(&loop_);
@@ -569,7 +546,6 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   NuRaftSnapshots snapshots_;
   NuRaftSender sender_;
   NuRaftServers servers_;
-  NuRaftLargeRequests large_requests_;
   NuRaftSlowAppends slow_appends_;
 };
 

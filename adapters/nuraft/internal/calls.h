@@ -13,6 +13,7 @@
 #include "absl/strings/string_view.h"
 #include "absl/time/time.h"
 #include "adapters/nuraft/internal/appends.h"
+#include "adapters/nuraft/internal/memory.h"
 #include "adapters/nuraft/internal/messages.h"
 #include "adapters/nuraft/internal/peers.h"
 #include "adapters/nuraft/internal/routes.h"
@@ -37,9 +38,20 @@ struct NuRaftCall {
   uint64_t term = 0;  // If not 0, the call goes to kNuRaftTermEndpoint.
 };
 
-// Returns true if a request or a response of `bytes` bytes fits into a call to `node`.
-inline bool NuRaftFitsCall(const Transport& transport, NodeId node, uint64_t bytes) {
-  return static_cast<int64_t>(bytes) <= transport.PayloadBytesMax(node, /*entries=*/1);
+// Removes entries from the end of `request` if it is an append that could be too long for `node`.
+// NuRaft limits only the number of entries, and would repeat an append that the transport refuses.
+// The first entry always stays.
+inline void NuRaftCutAppend(const Transport& transport, NodeId node, ::nuraft::req_msg* request) {
+  auto& entries = request->log_entries();
+  if (request->get_type() != ::nuraft::append_entries_request || entries.size() < 2) return;
+  // The other half is for the metadata, which the application writes for the entries that stay.
+  int64_t room = transport.PayloadBytesMax(node, /*entries=*/1) / 2;
+  size_t count = 0;
+  for (; count < entries.size(); ++count) {
+    room -= static_cast<int64_t>(NuRaftEntryBytes(*entries[count]));
+    if (room < 0 && count > 0) break;
+  }
+  entries.resize(count);
 }
 
 // Returns true if `call` is an append that its node accepts as a MsgApp. Other calls have no limit

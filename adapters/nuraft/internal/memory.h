@@ -1,7 +1,7 @@
 #ifndef HAWSER_ADAPTERS_NURAFT_INTERNAL_MEMORY_H_
 #define HAWSER_ADAPTERS_NURAFT_INTERNAL_MEMORY_H_
 
-// Charges the requests and responses that the adapter keeps to the memory of the transport.
+// Charges the requests that the adapter keeps to the memory of the transport.
 
 #include <cstdint>
 #include <libnuraft/nuraft.hxx>
@@ -15,13 +15,16 @@ namespace hawser {
 // The reason of a request for which NuRaftCharge has returned nothing.
 inline constexpr char kNuRaftNoRoom[] = "the open requests have reached memory_bytes_max";
 
-// Returns the memory of the entries of `request`, which is more than their encoding needs.
-inline uint64_t NuRaftEntryBytes(::nuraft::req_msg& request) {
+// Returns the memory of `entry`, which is more than its encoding needs.
+inline uint64_t NuRaftEntryBytes(const ::nuraft::log_entry& entry) {
   constexpr uint64_t kOverheadBytes = 192;  // A log_entry, a buffer, and their reference counts.
+  return kOverheadBytes + (entry.is_buf_null() ? 0 : entry.get_buf().size());
+}
+
+// Returns the memory of all entries of `request`.
+inline uint64_t NuRaftEntryBytes(::nuraft::req_msg& request) {
   uint64_t bytes = 0;
-  for (const auto& entry : request.log_entries()) {
-    bytes += kOverheadBytes + (entry->is_buf_null() ? 0 : entry->get_buf().size());
-  }
+  for (const auto& entry : request.log_entries()) bytes += NuRaftEntryBytes(*entry);
   return bytes;
 }
 

@@ -106,10 +106,17 @@ class NuRaftReader {
   bool ok_ = true;
 };
 
-// Passes the numbers and buffers of `request` to `writer`, which works like a NuRaftWriter.
-template <typename Writer>
-void WriteNuRaftRequest(::nuraft::req_msg& request, Writer* writer) {
-  Writer& out = *writer;
+// If `term` is not 0, the request begins with it and with `group`. Otherwise, it begins with
+// `group` unless that is 0.
+inline std::string EncodeNuRaftRequest(::nuraft::req_msg& request, absl::string_view metadata,
+                                       uint64_t group = 0, uint64_t term = 0) {
+  size_t bytes = 64 + metadata.size();
+  for (const auto& entry : request.log_entries()) {
+    bytes += 32 + (entry->is_buf_null() ? 0 : entry->get_buf().size());
+  }
+  NuRaftWriter out(bytes);
+  if (term != 0) out.Number(term);
+  if (term != 0 || group != 0) out.Number(group);
   out.Number(request.get_type());
   out.Number(static_cast<uint32_t>(request.get_src()));
   out.Number(static_cast<uint32_t>(request.get_dst()));
@@ -126,20 +133,6 @@ void WriteNuRaftRequest(::nuraft::req_msg& request, Writer* writer) {
     out.Number(entry->has_crc32() ? uint64_t{entry->get_crc32()} + 1 : 0);
     out.Buffer(entry->get_buf_ptr());
   }
-}
-
-// If `term` is not 0, the request begins with it and with `group`. Otherwise, it begins with
-// `group` unless that is 0.
-inline std::string EncodeNuRaftRequest(::nuraft::req_msg& request, absl::string_view metadata,
-                                       uint64_t group = 0, uint64_t term = 0) {
-  size_t bytes = 64 + metadata.size();
-  for (const auto& entry : request.log_entries()) {
-    bytes += 32 + (entry->is_buf_null() ? 0 : entry->get_buf().size());
-  }
-  NuRaftWriter out(bytes);
-  if (term != 0) out.Number(term);
-  if (term != 0 || group != 0) out.Number(group);
-  WriteNuRaftRequest(request, &out);
   return out.Finish(metadata);
 }
 

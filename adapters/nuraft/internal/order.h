@@ -12,10 +12,9 @@
 
 namespace hawser {
 
-// Starts the requests of one rpc_client in order. Content and snapshot objects are not ordered with
-// other calls, so such a request is alone: it starts when all earlier requests have ended, and
-// later ones wait for its end. Only NuRaft's stream mode has several open requests. Each client has
-// one instance.
+// Starts the requests of one rpc_client in order. A snapshot object is not ordered with other
+// calls, so it is alone: it starts when all earlier requests have ended, and later ones wait for
+// its end. Only NuRaft's stream mode has several open requests. Each client has one instance.
 //
 // Threads: every method can be called on any thread.
 class NuRaftOrder {
@@ -28,13 +27,6 @@ class NuRaftOrder {
     std::unique_lock<std::mutex> lock(mu_);
     waiting_.push_back({alone, std::move(start)});
     StartWaiting(&lock);
-  }
-
-  // Makes later requests wait for an open one. Returns false if it is not the only open request.
-  bool MakeAlone() {
-    const std::lock_guard<std::mutex> lock(mu_);
-    if (open_ == 1) alone_ = true;
-    return alone_;
   }
 
   // Drops the requests that wait now, when it is their turn.

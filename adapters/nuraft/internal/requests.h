@@ -97,16 +97,6 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
       Receive(replica, from, metadata, {std::move(request), std::move(responder), true});
     });
   }
-  // Handles a request that has arrived as content, and that has the charge `share`. `request` is
-  // null if it is malformed.
-  void OnLargeRequest(const NuRaftReplica& replica, NodeId from,
-                      ::nuraft::ptr<::nuraft::req_msg> request, const std::string& metadata,
-                      MemoryCharge share, CallResponder responder) {
-    Try([&] {
-      Receive(replica, from, metadata,
-              {std::move(request), std::move(responder), false, /*term=*/0, std::move(share)});
-    });
-  }
   // Restarts the election timer of `server` if it is in `term`. It may not know its leader yet, but
   // no other server sends entries with that term: forwarded ones have the term 0.
   void OnProgress(const ::nuraft::ptr<::nuraft::raft_server>& server, uint64_t term) {
@@ -208,12 +198,10 @@ class NuRaftRequests final : private ::nuraft::raft_server_handler {
     if (!metadata_->Accepts(request, /*response=*/nullptr, metadata)) {
       return open.Fail(CallStatus::kPermissionDenied, "read_req_meta_ has refused the request");
     }
-    if (open.share == nullptr) {
-      auto share = NuRaftCharge(transport_, NuRaftDirection::kReceived, from, group_,
-                                NuRaftEntryBytes(*request));
-      if (!share.has_value()) return open.Fail(CallStatus::kServerError, kNuRaftNoRoom);
-      open.share = *std::move(share);
-    }
+    auto share = NuRaftCharge(transport_, NuRaftDirection::kReceived, from, group_,
+                              NuRaftEntryBytes(*request));
+    if (!share.has_value()) return open.Fail(CallStatus::kServerError, kNuRaftNoRoom);
+    open.share = *std::move(share);
     OneThread* const thread = ThreadFor(request->get_type());
     if (!Start(thread)) return open.Fail(CallStatus::kServerError, kNuRaftNoThread);
     open.from_leader = replica.voter->OnReceived(*request);

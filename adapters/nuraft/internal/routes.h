@@ -9,7 +9,6 @@
 // - Heartbeats, votes and pre-votes are calls in the urgent lane.
 // - Objects of snapshots are calls in the bulk lane, so that the appends of other groups pass them.
 // - All other requests are calls in the lane for appends.
-// - A request above the message_bytes_max of either server is content instead (sender.h).
 //
 // An append is a call as well if it has more entries than the message_entries_max of either server.
 // The status then cannot show how far that server is behind.

@@ -20,7 +20,6 @@
 #include "absl/time/time.h"
 #include "adapters/nuraft/internal/calls.h"
 #include "adapters/nuraft/internal/forwards.h"
-#include "adapters/nuraft/internal/large_responses.h"
 #include "adapters/nuraft/internal/loop.h"
 #include "adapters/nuraft/internal/members.h"
 #include "adapters/nuraft/internal/messages.h"
@@ -43,18 +42,14 @@ namespace hawser {
 // Knows the raft_server of each Raft group, from listen to shutdown, and passes requests to it.
 // Group 0 is that of the NuRaftTransport itself. Each NuRaftTransport owns one instance.
 //
-// Threads: OnAppend, OnLargeRequest, OnClosed and OnLeaderLost must be called on the thread of the
-// transport. Every other method can be called on any thread.
+// Threads: OnAppend, OnClosed and OnLeaderLost must be called on the thread of the transport.
+// Every other method can be called on any thread.
 class NuRaftServers {
  public:
   // All pointers must outlive this object. The tasks of `own_timers` wait for no raft_server.
   NuRaftServers(const Options* options, std::shared_ptr<const NuRaftMetadata> metadata,
-                NuRaftLoop* loop, NuRaftLargeResponses* large_responses, NuRaftTimers* own_timers)
-      : options_(*options),
-        metadata_(std::move(metadata)),
-        loop_(loop),
-        large_responses_(*large_responses),
-        own_timers_(own_timers) {}
+                NuRaftLoop* loop, NuRaftTimers* own_timers)
+      : options_(*options), metadata_(std::move(metadata)), loop_(loop), own_timers_(own_timers) {}
 
   // Sets the server of `group`. Null removes it. Uses `timers` until the server is removed.
   void Set(GroupId group, const ::nuraft::ptr<::nuraft::raft_server>& server,
@@ -195,15 +190,7 @@ class NuRaftServers {
     if (member.requests == nullptr) return NuRaftRequests::FailWithoutServer(std::move(responder));
     member.requests->OnAppend(member, from, append, std::move(responder));
   }
-  // Handles a request that has arrived as content. See NuRaftRequests::OnLargeRequest.
-  void OnLargeRequest(GroupId group, NodeId from, ::nuraft::ptr<::nuraft::req_msg> request,
-                      const std::string& metadata, MemoryCharge share, CallResponder responder) {
-    const Member member = Find(group);
-    if (member.requests == nullptr) return NuRaftRequests::FailWithoutServer(std::move(responder));
-    member.requests->OnLargeRequest(member, from, std::move(request), metadata, std::move(share),
-                                    std::move(responder));
-  }
-  // Notes that more of a request has arrived that was sent in `term`. Must precede FinishRequests.
+  // Notes that an append of `term` is on its way to this server. Must precede FinishRequests.
   void OnProgress(GroupId group, uint64_t term) {
     const Member member = Find(group);
     if (member.server != nullptr) member.requests->OnProgress(member.server, term);
@@ -321,12 +308,7 @@ class NuRaftServers {
                  CallResponder responder) {
     const Member member = Find(group);
     if (member.requests == nullptr) return NuRaftRequests::FailWithoutServer(std::move(responder));
-    // The responses to appends must keep their order, and are short.
-    const bool is_append = NuRaftReader(request).Type() == ::nuraft::append_entries_request;
-    member.requests->OnRequest(member, from, request, term,
-                               is_append
-                                   ? std::move(responder)
-                                   : large_responses_.Extend(from, group, std::move(responder)));
+    member.requests->OnRequest(member, from, request, term, std::move(responder));
   }
 
   // Returns an empty Member if the group never had a server.
@@ -345,7 +327,6 @@ class NuRaftServers {
   const Options& options_;
   const std::shared_ptr<const NuRaftMetadata> metadata_;
   NuRaftLoop* const loop_;
-  NuRaftLargeResponses& large_responses_;
   NuRaftTimers* const own_timers_;
   Transport* transport_ = nullptr;
   mutable std::mutex mu_;

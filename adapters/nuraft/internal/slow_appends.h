@@ -3,6 +3,7 @@
 
 // Keeps a follower from starting an election while an append is on its way to it.
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <libnuraft/nuraft.hxx>
@@ -10,12 +11,14 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <string>
 #include <utility>
 
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
 #include "absl/time/time.h"
-#include "adapters/nuraft/internal/content.h"
+#include "adapters/nuraft/internal/memory.h"
+#include "adapters/nuraft/internal/messages.h"
 #include "adapters/nuraft/internal/sender.h"
 #include "adapters/nuraft/internal/servers.h"
 #include "adapters/nuraft/internal/timers.h"
@@ -24,8 +27,29 @@
 
 namespace hawser {
 
-// A request is the NuRaftContentHeader of an append that has no response yet.
+// Receives a NuRaftNotice.
 inline constexpr char kNuRaftSlowAppendEndpoint[] = "nuraft/slow";
+
+// Describes an append that has no response yet.
+struct NuRaftNotice {
+  // Returns nothing if `encoded` is malformed.
+  static std::optional<NuRaftNotice> Decode(absl::string_view encoded) {
+    NuRaftReader in(encoded);
+    const NuRaftNotice notice = {in.Number(), in.Type(), in.Number(), in.Number()};
+    if (!in.ok()) return std::nullopt;
+    return notice;
+  }
+  std::string Encode() const {
+    NuRaftWriter out(0);
+    for (const uint64_t number : {group, uint64_t{type}, term, bytes}) out.Number(number);
+    return out.Finish("");
+  }
+
+  uint64_t group;
+  ::nuraft::msg_type type;
+  uint64_t term;
+  uint64_t bytes;
+};
 
 // NuRaft sends no heartbeats while an append is open, or in its stream mode only behind it. A
 // batch can take longer than the election timeout, for example on a new connection. This class
@@ -48,11 +72,11 @@ class NuRaftSlowAppends {
     return transport->RegisterEndpoint(
         kNuRaftSlowAppendEndpoint,
         [this](const Caller&, absl::string_view request, Lease, CallResponder responder) {
-          const std::optional<NuRaftContentHeader> header = NuRaftContentHeader::Decode(request);
-          if (!header.has_value()) {
+          const std::optional<NuRaftNotice> notice = NuRaftNotice::Decode(request);
+          if (!notice.has_value()) {
             return std::move(responder).Fail(CallStatus::kServerError, "the request is malformed");
           }
-          servers_.OnProgress(header->group, header->term);
+          servers_.OnProgress(notice->group, notice->term);
           std::move(responder).Reply(absl::string_view());
         },
         options);
@@ -63,13 +87,14 @@ class NuRaftSlowAppends {
     ::nuraft::req_msg& request = *out->request;
     if (request.get_type() != ::nuraft::append_entries_request) return;
     const uint64_t bytes = NuRaftEntryBytes(request);
+    const std::lock_guard<std::mutex> lock(mu_);
+    if (!appends_.empty()) last_sent_[out->call.group] = Clock::now();
     if (bytes <= kQuickBytesMax) return;
     const Follower follower = {out->call.node, out->call.group};
     out->finish = [this, follower, finish = std::move(out->finish)](const CallResult& result) {
       OnEnd(follower, result);
       finish(result);
     };
-    const std::lock_guard<std::mutex> lock(mu_);
     const auto [found, is_new] = appends_.try_emplace(follower);
     Appends& appends = found->second;
     appends.last = {out->call.group, request.get_type(), request.get_term(), bytes};
@@ -89,12 +114,19 @@ class NuRaftSlowAppends {
   struct Appends {
     int open = 0;
     Clock::time_point since;  // Since when they wait without a response to any of them.
-    NuRaftContentHeader last{};
+    NuRaftNotice last{};
   };
 
-  // Applies NuRaft's rule, because a leader whose disk stalls cannot step down by itself.
-  static bool HasExpired(const ::nuraft::raft_params& params, int32_t waited_ms) {
+  static int32_t MsSince(Clock::time_point time) {
+    return static_cast<int32_t>((Clock::now() - time) / std::chrono::milliseconds(1));
+  }
+
+  // Applies NuRaft's rule to a leader that has sent no append either, because a leader whose disk
+  // stalls cannot step down by itself. Any other leader can wait longer for one slow follower.
+  bool HasExpired(const ::nuraft::raft_params& params, GroupId group, Clock::time_point since) {
     if (params.leadership_expiry_ < 0) return false;
+    const std::lock_guard<std::mutex> lock(mu_);
+    const int64_t waited_ms = MsSince(std::max(since, last_sent_[group]));
     if (params.leadership_expiry_ > 0) return waited_ms > params.leadership_expiry_;
     return waited_ms > int64_t{params.heart_beat_interval_} *
                            ::nuraft::raft_server::get_raft_limits().leadership_limit_;
@@ -127,10 +159,10 @@ class NuRaftSlowAppends {
     const std::optional<::nuraft::raft_params> params = servers_.Parameters(follower.second);
     if (!params.has_value()) return Schedule(follower, kLookMs);
     const int32_t interval_ms = params->heart_beat_interval_;
-    const auto waited_ms =
-        static_cast<int32_t>((Clock::now() - appends->since) / std::chrono::milliseconds(1));
+    const int32_t waited_ms = MsSince(appends->since);
     if (waited_ms < interval_ms) return Schedule(follower, interval_ms - waited_ms);
-    if (HasExpired(*params, waited_ms) || !servers_.Leads(follower.second, appends->last.term)) {
+    if (HasExpired(*params, follower.second, appends->since) ||
+        !servers_.Leads(follower.second, appends->last.term)) {
       return Schedule(follower, interval_ms);
     }
     const auto done = [this, follower, interval_ms](const CallResult&) {
@@ -146,6 +178,8 @@ class NuRaftSlowAppends {
   std::mutex mu_;
   // Each entry has one scheduled Look, or one open notice. Guarded by mu_.
   std::map<Follower, Appends> appends_;
+  // When each group has last sent an append while `appends_` was not empty. Guarded by mu_.
+  std::map<GroupId, Clock::time_point> last_sent_;
 };
 
 }  // namespace hawser

@@ -183,13 +183,6 @@ TEST_F(NuRaftConflictsTest, StreamBeginsAfterTheSkip) {
   ExpectRepair(/*rejections=*/1);
 }
 
-TEST_F(NuRaftConflictsTest, SkipsAfterAnAppendAboveTheMessageLimit) {
-  options_.message_bytes_max = 1 << 20;
-  Diverge();
-  Append(leader_.log.get(), 1, /*term=*/2, 2 << 20);
-  ExpectRepair(/*rejections=*/2);
-}
-
 TEST_F(NuRaftConflictsTest, LogsThatBeginAtTheConflictNeedNoSnapshot) {
   Diverge();
   leader_.Compact(100, /*term=*/1);

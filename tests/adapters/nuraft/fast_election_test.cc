@@ -12,6 +12,7 @@
 #include "hawser/adapters/nuraft/nuraft.h"
 #include "tests/adapters/nuraft/fast_cluster.h"
 #include "tests/adapters/nuraft/migrating_server.h"
+#include "tests/adapters/nuraft/slow_sockets.h"
 
 namespace hawser {
 namespace {
@@ -176,8 +177,10 @@ TEST_F(NuRaftDifferentLogsTest, CommitAfterManyRejections) {
 }
 
 TEST_F(NuRaftDifferentLogsTest, CommitAfterASlowFirstAppend) {
-  options_.message_bytes_max = 1 << 20;
-  options_.peer_content_bytes_per_s_max = 2 << 20;
+  callback_ = [](nuraft::cb_func::Type type, nuraft::cb_func::Param*) {
+    if (type == nuraft::cb_func::BecomeLeader) SlowDownSockets(2 << 20);
+    return nuraft::cb_func::Ok;
+  };
   ASSERT_NO_FATAL_FAILURE(StartWith(/*entries=*/1, 12 << 20));
 }
 

@@ -1,7 +1,6 @@
-// Tests requests and responses above message_bytes_max.
+// Tests requests and responses that are slow, or near or above message_bytes_max.
 
 #include <gtest/gtest.h>
-#include <sys/socket.h>
 
 #include <algorithm>
 #include <atomic>
@@ -13,6 +12,7 @@
 
 #include "tests/adapters/nuraft/group_cluster.h"
 #include "tests/adapters/nuraft/history_machine.h"
+#include "tests/adapters/nuraft/slow_sockets.h"
 
 namespace hawser {
 namespace {
@@ -25,24 +25,6 @@ ptr<nuraft::req_msg> MakeAppend(uint64_t index, size_t bytes) {
                                                    index == 0 ? 0 : 1, index, 0);
   request->log_entries().push_back(std::make_shared<nuraft::log_entry>(1, Generate(bytes)));
   return request;
-}
-
-TEST(NuRaftContentTest, ReaderProvidesTheEncodedRequest) {
-  const ptr<nuraft::req_msg> request = MakeAppend(7, 1000000);
-  for (const auto& data : {Generate(0), ptr<nuraft::buffer>(), Generate(300000), Generate(1)}) {
-    request->log_entries().push_back(std::make_shared<nuraft::log_entry>(1, data));
-  }
-  NuRaftRequestReader reader(*request, "metadata");
-  std::string content;
-  for (bool ended = false; !ended;) {
-    reader.Read([&](const absl::StatusOr<ContentSegment>& segment) {
-      absl::StrAppend(&content, segment->bytes);
-      ended = segment->bytes.empty();
-      if (!ended) segment->hold.release(segment->hold.argument);
-    });
-  }
-  EXPECT_EQ(content.size(), reader.total_bytes());
-  EXPECT_TRUE(content == EncodeNuRaftRequest(*request, "metadata"));
 }
 
 class NuRaftLargeTest : public GroupCluster {
@@ -68,12 +50,10 @@ class NuRaftLargeTest : public GroupCluster {
   }
   // Starts server 2, and a node 1 without a server that has sent it the first entry.
   void StartPair() {
-    SetLimits({1, 2});
     Start(2, 0);
     StartNode(1);
     ASSERT_TRUE(Until([&] { return Send(NewClient(), MakeAppend(0, 8)).get() == "2"; }));
   }
-  uint64_t LargeCallsTo(int id) { return CallsTo(id, kNuRaftLargeRequestEndpoint); }
   uint64_t CallsTo(int id, absl::string_view endpoint) {
     for (const EndpointStatus& each : nodes_[id].transport->transport()->Describe().endpoints) {
       if (each.name == endpoint) return each.calls;
@@ -84,14 +64,11 @@ class NuRaftLargeTest : public GroupCluster {
   std::vector<uint64_t> responses_;  // In the order of their arrival.
 };
 
-TEST_F(NuRaftLargeTest, EntriesOfAllSizesAroundTheLimitCommit) {
+TEST_F(NuRaftLargeTest, EntriesUpToTheLimitCommit) {
   SetLimits({1, 2, 3});
   StartGroups(0, 1);
   for (const GroupId group : {0, 1}) {
-    for (size_t bytes = kLimitBytes - 700; bytes < kLimitBytes + 20; bytes += 3) {
-      ASSERT_TRUE(Write(group, bytes)) << bytes;
-    }
-    for (const size_t bytes : {2 * kLimitBytes, size_t{8}, 100 * kLimitBytes, size_t{8}}) {
+    for (size_t bytes = kLimitBytes - 700; bytes <= kLimitBytes - 320; bytes += 20) {
       ASSERT_TRUE(Write(group, bytes)) << bytes;
     }
     EXPECT_TRUE(CatchesUp(2, group) && CatchesUp(3, group));
@@ -99,37 +76,42 @@ TEST_F(NuRaftLargeTest, EntriesOfAllSizesAroundTheLimitCommit) {
   EXPECT_EQ(0, Logged("message_bytes_max"));
 }
 
-TEST_F(NuRaftLargeTest, FollowerWithALowerLimitGetsManyEntriesAndLargeObjects) {
+TEST_F(NuRaftLargeTest, AppendsAreCutForAFollowerWithALowerLimit) {
   SetLimits({3});
   StartGroups(1, 1, {2, 1});
-  Compact(1);
-  for (int i = 0; i < 200; ++i) ASSERT_TRUE(Write(1, 2000));
-  At(1, 1).machine->object_bytes = At(3, 1).machine->object_bytes = 2 * kLimitBytes;
+  for (int i = 0; i < 200; ++i) ASSERT_TRUE(Write(1, i % 50 == 9 ? kLimitBytes - 400 : 2000));
   Start(3, 1);
   EXPECT_TRUE(CatchesUp(3, 1));
-  EXPECT_EQ(1, At(3, 1).machine->snapshots_applied);
+  EXPECT_EQ(0, Logged("message_bytes_max"));
 }
 
-TEST_F(NuRaftLargeTest, FirstRequestArrivesBeforeTheLowerLimitIsKnown) {
-  SetLimits({2});
-  Start(2, 0);
-  StartNode(1);
-  EXPECT_EQ("2", Send(NewClient(), MakeAppend(0, 2 * kLimitBytes)).get());
+TEST_F(NuRaftLargeTest, EntryAboveTheLimitOfOneFollowerIsLoggedAndHoldsUpOnlyThatFollower) {
+  SetLimits({3});
+  At(1, 1).machine->object_bytes = At(3, 1).machine->object_bytes = 8;
+  StartGroups(1, 2);
+  ASSERT_TRUE(CatchesUp(3, 1));
+  ASSERT_TRUE(Write(1, 2 * kLimitBytes));
+  EXPECT_TRUE(Until([&] { return Logged("message_bytes_max") > 0; }));
+  EXPECT_TRUE(Write(1, 8) && CatchesUp(2, 1));
+  EXPECT_TRUE(Write(2, 8) && CatchesUp(3, 2));
+  Compact(1);
+  EXPECT_TRUE(Write(1, 8) && CatchesUp(3, 1));
 }
 
-TEST_F(NuRaftLargeTest, ForwardedRequestsAndTheirResultsHaveAnySize) {
+TEST_F(NuRaftLargeTest, ForwardedRequestFailsIfItOrItsResultIsAboveTheLimit) {
   SetLimits({2});
   params_.auto_forwarding_ = true;
   StartGroups(1, 1);
   ASSERT_TRUE(CatchesUp(2, 1));
-  for (const size_t request_bytes : {size_t{8}, 2 * kLimitBytes}) {
-    for (const size_t bytes : {size_t{8}, kLimitBytes - 290, kLimitBytes - 270, 50 * kLimitBytes}) {
-      At(1, 1).machine->result_bytes = bytes;
-      const auto result = At(2, 1).raft->append_entries({Generate(request_bytes)});
-      ASSERT_EQ(nuraft::OK, result->get_result_code()) << request_bytes << " " << bytes;
-      EXPECT_TRUE(result->get()->size() == bytes && IsGenerated(*result->get()));
-    }
-  }
+  const auto forward = [&](size_t request_bytes, size_t result_bytes) {
+    At(1, 1).machine->result_bytes = result_bytes;
+    return At(2, 1).raft->append_entries({Generate(request_bytes)})->get_result_code();
+  };
+  const auto begin = std::chrono::steady_clock::now();
+  EXPECT_EQ(nuraft::FAILED, forward(2 * kLimitBytes, 8));
+  EXPECT_EQ(nuraft::FAILED, forward(8, 2 * kLimitBytes));
+  EXPECT_EQ(nuraft::OK, forward(kLimitBytes - 400, kLimitBytes - 400));
+  EXPECT_LT(std::chrono::steady_clock::now() - begin, std::chrono::seconds(10));
 }
 
 TEST_F(NuRaftLargeTest, RequestsAndResponsesOfAStreamKeepTheirOrder) {
@@ -143,23 +125,6 @@ TEST_F(NuRaftLargeTest, RequestsAndResponsesOfAStreamKeepTheirOrder) {
   }
   for (auto& result : results) result.wait();
   EXPECT_EQ(expected, responses_);
-}
-
-TEST_F(NuRaftLargeTest, AppendsThatWaitForAFailedOneAreNotSent) {
-  StartPair();
-  nodes_[2].receiving.SetClosed(true);
-  const ptr<nuraft::rpc_client> client = NewClient();
-  auto wrong = std::make_shared<nuraft::req_msg>(1, nuraft::append_entries_request, 3, 2, 1, 1, 0);
-  auto first = Send(client, MakeAppend(1, 2 * kLimitBytes));
-  auto second = Send(client, wrong);
-  auto third = Send(client, MakeAppend(2, 2 * kLimitBytes));
-  auto fourth = Send(client, MakeAppend(3, 8));
-  nodes_[2].receiving.SetClosed(false);
-  EXPECT_EQ("3", first.get());
-  EXPECT_EQ(0u, second.get().find("permission_denied"));
-  EXPECT_EQ("not_sent: an earlier request has failed", third.get());
-  EXPECT_EQ("not_sent: an earlier request has failed", fourth.get());
-  EXPECT_EQ("4", Send(client, MakeAppend(2, 8)).get());
 }
 
 // Lets a leader commit only up to `index_max`.
@@ -176,15 +141,10 @@ class LimitedMachine final : public GeneratedMachine {
 // takes the follower's log beyond a snapshot that the next client sends.
 class NuRaftReplacedClientTest : public NuRaftLargeTest {
  protected:
-  NuRaftReplacedClientTest() { params_.snapshot_sync_ctx_timeout_ = 1000; }
-
   nuraft::raft_server& leader() { return *At(1, 1).raft; }
 
-  // Appends two entries, which take 3 s to server 3, and commits neither.
+  // Appends two entries, which wait for the disk of server 3, and commits neither.
   void StartSlowAppend() {
-    SetLimits({3});
-    nodes_[1].options.content_bytes_per_s_max = 1 << 20;
-    machine_->read_ms = 4000;  // The append ends while the leader reads a snapshot.
     machine_->object_bytes = At(3, 1).machine->object_bytes = 8;
     At(1, 1).machine = machine_;
     StartGroups(1, 1);
@@ -193,16 +153,20 @@ class NuRaftReplacedClientTest : public NuRaftLargeTest {
     params.return_method_ = nuraft::raft_params::async_handler;
     leader().update_params(params);
     machine_->index_max = leader().get_last_log_idx();
+    At(3, 1).state->log->writes.SetClosed(true);
     leader().append_entries({Generate(3 << 20), Generate(8)});
     ASSERT_TRUE(Until([&] {
-      return LargeCallsTo(3) == 1 && leader().get_peer_info(2).last_log_idx_ > machine_->index_max;
+      return At(3, 1).state->log->writes.waiting() > 0 &&
+             leader().get_peer_info(2).last_log_idx_ > machine_->index_max;
     }));
   }
-  // Replaces the first entry with a snapshot, and waits for the end of the append.
+  // Replaces the first entry with a snapshot, and ends the append when NuRaft has replaced clients.
   void CompactDuringAppend() {
     const uint64_t index = ++machine_->index_max;
     ASSERT_TRUE(Until([&] { return leader().get_committed_log_idx() == index; }));
     ASSERT_EQ(index, leader().create_snapshot({}));
+    ASSERT_TRUE(Until([&] { return Logged(NuRaftOpenRequests::kUnanswered) > 0; }));
+    At(3, 1).state->log->writes.SetClosed(false);
     ASSERT_TRUE(Until([&] { return At(3, 1).state->log->next_slot() > index; }));
     machine_->index_max = UINT64_MAX;
   }
@@ -214,32 +178,16 @@ class NuRaftReplacedClientTest : public NuRaftLargeTest {
 };
 
 TEST_F(NuRaftReplacedClientTest, NoSnapshotFollowsFiftyHeartbeatsWithoutAResponse) {
-  params_.with_hb_interval(30);
+  params_.with_hb_interval(20);
   ASSERT_NO_FATAL_FAILURE(StartSlowAppend());
   ASSERT_NO_FATAL_FAILURE(CompactDuringAppend());
-  EXPECT_TRUE(CatchesUpWithoutSnapshot());
-}
-
-TEST_F(NuRaftReplacedClientTest, NoSnapshotFollowsABackgroundReadThatOutlastsItsClient) {
-  params_.with_hb_interval(30).use_bg_thread_for_snapshot_io_ = true;
-  ASSERT_NO_FATAL_FAILURE(StartSlowAppend());
-  ASSERT_NO_FATAL_FAILURE(CompactDuringAppend());
-  ASSERT_TRUE(Until([&] { return Logged(NuRaftOpenRequests::kUnanswered) > 0; }));
-  EXPECT_TRUE(CatchesUpWithoutSnapshot());
-}
-
-TEST_F(NuRaftReplacedClientTest, RefusedSnapshotLeavesNoCursorOpen) {
-  params_.with_hb_interval(30).snapshot_sync_ctx_timeout_ = 3'600'000;
-  ASSERT_NO_FATAL_FAILURE(StartSlowAppend());
-  ASSERT_NO_FATAL_FAILURE(CompactDuringAppend());
-  ASSERT_TRUE(Until([&] { return Logged(NuRaftOpenRequests::kUnanswered) > 0; }));
   EXPECT_TRUE(CatchesUpWithoutSnapshot());
   EXPECT_EQ(0, machine_->open_cursors);
 }
 
 TEST_F(NuRaftReplacedClientTest, NoSnapshotFollowsARefusalInAStream) {
   nodes_[1].options.memory_bytes_max = 128 << 20;
-  params_.with_hb_interval(200).max_log_gap_in_stream_ = 10;
+  params_.with_hb_interval(20).max_log_gap_in_stream_ = 10;
   ASSERT_NO_FATAL_FAILURE(StartSlowAppend());
   std::vector<MemoryCharge> charges;
   Transport* const transport = nodes_[1].transport->transport();
@@ -269,8 +217,6 @@ TEST_F(NuRaftLargeTest, StreamContinuesAfterASnapshot) {
 }
 
 TEST_F(NuRaftLargeTest, SlowObjectDoesNotCountForTheNextSnapshot) {
-  SetLimits({1, 2, 3});
-  nodes_[1].options.content_bytes_per_s_max = 4 << 20;
   params_.with_hb_interval(10);
   const auto leader = std::make_shared<HistoryMachine>();
   const auto follower = std::make_shared<HistoryMachine>();
@@ -280,6 +226,9 @@ TEST_F(NuRaftLargeTest, SlowObjectDoesNotCountForTheNextSnapshot) {
   // NuRaft replaces its client while the first object is on its way, and takes the next snapshot.
   leader->object_bytes = 6 << 20;
   At(3, 1).machine = follower;
+  Start(3, /*group=*/2);  // Connects the node.
+  ASSERT_TRUE(Until([&] { return nodes_[1].transport->Connect(3, GeneratedState::Address(3)); }));
+  SlowDownSockets(4 << 20);
   Start(3, 1);
   ASSERT_TRUE(Until([&] { return leader->objects_read > 0; }));
   leader->object_bytes = 2 * kLimitBytes;
@@ -310,49 +259,13 @@ TEST_F(NuRaftLargeTest, RefusalsOfQueuedForwardedRequestsDoNotNest) {
   EXPECT_EQ("3", stalled.get());
 }
 
-TEST_F(NuRaftLargeTest, RepeatedRequestIsNeitherSentAgainNorRestarted) {
-  StartPair();
-  Gate& writes = At(2, 0).state->log->writes;
-  writes.SetClosed(true);
-  auto first = Send(NewClient(), MakeAppend(1, 2 * kLimitBytes));
-  auto second = Send(NewClient(), MakeAppend(1, 2 * kLimitBytes));
-  auto third = Send(NewClient(), MakeAppend(1, 2 * kLimitBytes));
-  const std::string repeated = "not_sent: another large request was on its way to the server";
-  EXPECT_EQ(repeated, second.get());
-  writes.SetClosed(false);
-  EXPECT_EQ("3", first.get());
-  EXPECT_EQ(repeated, third.get());
-  EXPECT_EQ(1u, LargeCallsTo(2));
-}
-
-TEST_F(NuRaftLargeTest, SourceOfALargeRequestIsChecked) {
-  StartPair();
-  auto request =
-      std::make_shared<nuraft::req_msg>(1, nuraft::append_entries_request, 3, 2, 1, 1, 0);
-  request->log_entries() = MakeAppend(1, 2 * kLimitBytes)->log_entries();
-  EXPECT_NE(std::string::npos,
-            Send(NewClient(), request).get().find("another server as its source"));
-  EXPECT_EQ(1u, At(2, 0).raft->get_last_log_idx());
-}
-
-TEST_F(NuRaftLargeTest, SlowEntryCausesNoElectionAndOtherGroupsCommit) {
-  SetLimits({1, 2, 3});
-  nodes_[1].options.content_bytes_per_s_max = 4 << 20;
-  StartGroups(1, 2);
-  for (const int id : {2, 3}) {
-    nuraft::raft_params params = At(id, 1).raft->get_current_params();
-    At(id, 1).raft->update_params(
-        params.with_election_timeout_lower(1000).with_election_timeout_upper(1200));
-  }
-  // The transfers take 3 s, which is also longer than NuRaft keeps a client without a response.
-  auto large = std::async(std::launch::async, [this] { return Write(1, 6 << 20); });
-  while (large.wait_for(std::chrono::milliseconds(20)) != std::future_status::ready) {
-    ASSERT_TRUE(Write(2, 8));
-  }
-  EXPECT_TRUE(large.get() && Write(1, 8));
-  EXPECT_TRUE(CatchesUp(2, 1) && CatchesUp(3, 1));
-  EXPECT_EQ(At(1, 2).raft->get_term(), At(2, 1).raft->get_term());
-  EXPECT_EQ(2u, LargeCallsTo(2) + LargeCallsTo(3));
+TEST_F(NuRaftLargeTest, LeaderThatWorksSendsNoticesToOneSlowFollowerBeyondItsExpiry) {
+  params_.leadership_expiry_ = 1000;  // 20 heartbeats.
+  StartGroups(1, 1);
+  ASSERT_TRUE(CatchesUp(3, 1));
+  At(3, 1).state->log->writes.SetClosed(true);
+  ASSERT_TRUE(Write(1, kLimitBytes));
+  EXPECT_TRUE(Until([&] { return CallsTo(3, kNuRaftSlowAppendEndpoint) > 30; }));
 }
 
 // Three servers on a network on which an append of kSlowBytes takes longer than an election
@@ -372,10 +285,7 @@ class NuRaftSlowAppendTest : public NuRaftLargeTest, public testing::WithParamIn
       At(id, 1).raft->update_params(
           params.with_election_timeout_lower(1000).with_election_timeout_upper(1200));
     }
-    const uint32_t bytes_per_s = kSlowBytes / 4;
-    for (int socket = 0; socket < 1024; ++socket) {
-      setsockopt(socket, SOL_SOCKET, SO_MAX_PACING_RATE, &bytes_per_s, sizeof bytes_per_s);
-    }
+    SlowDownSockets(kSlowBytes / 4);
   }
 };
 
@@ -387,7 +297,6 @@ TEST_P(NuRaftSlowAppendTest, CausesNoElection) {
   EXPECT_TRUE(Write(1, kSlowBytes) && Write(1, 8));
   EXPECT_TRUE(CatchesUp(2, 1) && CatchesUp(3, 1));
   EXPECT_EQ(term, At(2, 1).raft->get_term());
-  EXPECT_EQ(0u, LargeCallsTo(2) + LargeCallsTo(3));
 }
 
 TEST_P(NuRaftSlowAppendTest, DoesNotDelayTheElectionAfterItsLeaderHasResigned) {

@@ -51,7 +51,7 @@ class NuRaftRandomGroupsTest : public GroupCluster, public testing::WithParamInt
     std::fflush(stdout);
     for (const int id : {1, 2, 3}) {
       Options& options = nodes_[id].options;
-      options.message_bytes_max = Between(0, 2) == 0 ? 2 * kLimitBytes : kLimitBytes;
+      options.message_bytes_max = Between(0, 2) == 0 ? 12 * kLargeBytes : 6 * kLargeBytes;
       options.memory_bytes_max = Between(16, 24) * kKiB * kKiB;
     }
     // More heartbeats would use up a core, because all nodes are in this process.
@@ -89,7 +89,7 @@ class NuRaftRandomGroupsTest : public GroupCluster, public testing::WithParamInt
   void StartEmpty(int id) {
     for (GroupId group = 0; group < groups_; ++group) {
       At(id, group).machine = std::make_shared<HistoryMachine>();
-      Machine(id, group).object_bytes = Between(1, Between(0, 3) == 0 ? 3 * kLimitBytes : 8 * kKiB);
+      Machine(id, group).object_bytes = Between(1, Between(0, 3) == 0 ? 3 * kLargeBytes : 8 * kKiB);
       Start(id, group);
     }
   }
@@ -122,7 +122,7 @@ class NuRaftRandomGroupsTest : public GroupCluster, public testing::WithParamInt
     const size_t spread = Between(0, 1) == 0 ? 3 : groups_;
     const GroupId first = Between(0, groups_ - 1);
     for (size_t left = Between(1, groups_); left > 0; --left) {
-      const size_t kib = Between(0, 3) == 0 ? Between(1, 5 * kLimitBytes / kKiB) : 0;
+      const size_t kib = Between(0, 3) == 0 ? Between(1, 5 * kLargeBytes / kKiB) : 0;
       Append((first + Between(0, spread - 1)) % groups_, kib);
     }
   }
@@ -189,7 +189,7 @@ class NuRaftRandomGroupsTest : public GroupCluster, public testing::WithParamInt
     EXPECT_TRUE(Until([&] { return *unacknowledged_ == 0; }));
   }
 
-  static constexpr size_t kLimitBytes = 64 * kKiB;
+  static constexpr size_t kLargeBytes = 64 * kKiB;
 
   std::mt19937 random_{GetParam()};
   const bool is_small_ = GetParam() == 0;
