@@ -144,7 +144,8 @@ class RaftNetwork : private RaftHandler {
   std::set<NodeId> removed() const { return removed_.All(); }
 
   // Sends a message of any type without blocking. A later Deliver reports a refusal or a loss, and
-  // the log says why a message can never be sent. A snapshot is copied unless you move its message.
+  // the log says why a message can never be sent. Snapshots and large entries are copied unless you
+  // move their message.
   void Send(const Message& message) { SendAll(&message, &message + 1); }
   void Send(Message&& message) {
     SendAll(std::make_move_iterator(&message), std::make_move_iterator(&message + 1));
@@ -204,6 +205,9 @@ class RaftNetwork : private RaftHandler {
   using Arrivals = raft_network_internal::Arrivals<Message>;
   using Cause = raft_network_internal::RemovedIds::Cause;
 
+  // Copying this many bytes can take a millisecond, in which the Raft sends no heartbeat.
+  static constexpr size_t kLentBytesMin = 2 << 20;
+
   absl::Status SetPeer(NodeId node, const std::string& address) {
     if (node == options_.node_id || address.empty()) return absl::OkStatus();
     if (removed_.Contains(node)) return absl::OkStatus();
@@ -254,7 +258,7 @@ class RaftNetwork : private RaftHandler {
     for (const NodeId node : sender_->Finish()) PutUnreachable(node);
   }
 
-  // Moves from `message` only if it is an rvalue and a snapshot.
+  // Moves from `message` only if it is an rvalue, and a snapshot or large.
   template <typename Reference>
   void Add(Reference&& message) {
     raft_network_internal::ViewStorage* const storage = sender_->NewStorage();
@@ -262,9 +266,23 @@ class RaftNetwork : private RaftHandler {
     if (view.type == MessageType::kSnap) {
       return snapshots_.Send(transport_.get(), Message(std::forward<Reference>(message)));
     }
+    if constexpr (std::is_same_v<Reference, Message>) {
+      if (raft_network_internal::EntryBytes(view) >= kLentBytesMin)
+        return Lend(std::forward<Reference>(message));
+    }
     const absl::Status status = Conversion::AddFurther(message, storage, &view);
     if (!status.ok()) return sender_->Refuse(view, status.message());
     sender_->Add(view);
+  }
+
+  void Lend(Message message) {
+    using Lent = std::pair<Message, raft_network_internal::ViewStorage>;
+    const auto lent =
+        std::make_shared<Lent>(std::move(message), raft_network_internal::ViewStorage());
+    MessageView view = Fields::ViewOf(lent->first, &lent->second.entries);
+    const absl::Status status = Conversion::AddFurther(lent->first, &lent->second, &view);
+    if (!status.ok()) return sender_->Refuse(view, status.message());
+    sender_->Lend(view, lent);
   }
 
   void Step(const MessageView& view) {

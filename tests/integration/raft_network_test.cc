@@ -590,7 +590,7 @@ TEST(RaftNetworkTest, EntryTypesAbove2FollowTheirEntriesIntoParts) {
   Connect(&a.network, 1, &b.network, 2);
   // 100 entries are at the limit of entries, and 200 large ones are above both limits.
   for (const auto& [count, bytes] : {std::pair<size_t, size_t>{100, 1}, {200, 20000}}) {
-    PlainMessage append = {3, 2, 1, 3, 0, 0, 0, false, 0, {}, {}, {}};
+    PlainMessage append = {3, 2, 1, /*term=*/count, 0, 0, 0, false, 0, {}, {}, {}};
     for (size_t i = 1; i <= count; ++i) {
       append.entries.push_back({static_cast<uint8_t>(i), 3, i, std::vector<uint8_t>(bytes)});
     }
@@ -604,6 +604,25 @@ TEST(RaftNetworkTest, EntryTypesAbove2FollowTheirEntriesIntoParts) {
       }
       return received == count;
     }));
+  }
+}
+
+TEST(RaftNetworkTest, LargeEntriesOfAMovedMessageAreLentAndArrive) {
+  Options options[] = {OptionsOf(1), OptionsOf(2)};
+  for (Options& each : options) each.message_bytes_max = 8 << 20;
+  Recorder<PlainMessage> a(options[0]);
+  Recorder<PlainMessage> b(options[1]);
+  Connect(&a.network, 1, &b.network, 2);
+  const std::vector<uint8_t> data(4 << 20, 7);
+  std::vector<PlainMessage> ready(3, {3, 2, 1, 3, 0, 0, 0, false, 0, {}, {{9, 3, 1, data}}, {}});
+  ready[1].to = 9;  // Is refused, and must not leak.
+  ready[2].term = 4;
+  a.network.Send(std::move(ready));
+  ASSERT_TRUE(b.DeliverUntil([&] { return b.messages.size() == 2; }));
+  for (const PlainMessage& message : b.messages) {
+    ASSERT_EQ(message.entries.size(), 1u);
+    EXPECT_EQ(message.entries[0].type, 9);
+    EXPECT_TRUE(message.entries[0].data == data);
   }
 }
 

@@ -84,6 +84,7 @@ class FlowModel {
   FakeNode* AddNode(NodeId id, FlowInbox* inbox) {
     Options options = scenario_.options;
     options.node_id = id;
+    options.log_sink = [](const LogLine&) {};
     FakeNodeParts parts;
     parts.handler = inbox;
     return cluster_.Add(options, parts);
@@ -260,10 +261,10 @@ TEST(FlowTest, EachProbeCarriesItsEntriesOnce) {
   }
 }
 
-TEST(FlowTest, ProbesPileUpWithoutTheRules) {
+TEST(FlowTest, ProbesTravelRepeatedlyWithoutTheRules) {
   FlowScenario scenario;
-  scenario.conflicts = 1;
-  EXPECT_GT(FlowModel(scenario, 1).Run(), 2 * 200u);
+  scenario.conflicts = 4;
+  EXPECT_GT(FlowModel(scenario, 1).Run(), 200u + 4 * 8);
 }
 
 TEST(FlowTest, ReportsWithoutALossRepeatNoEntry) {

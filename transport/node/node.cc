@@ -198,14 +198,9 @@ int64_t Node::PayloadBytesMax(NodeId node, size_t entries) const {
   return overhead > bytes_max ? -1 : static_cast<int64_t>(bytes_max - overhead);
 }
 
-CodecLimits Node::LimitsFor(const AdmissionControl* admission) const {
-  const MessageLimits peer = admission == nullptr ? MessageLimits() : admission->link_limits();
-  return {std::min<size_t>(limits_.message_bytes_max, peer.bytes_max),
-          std::min<size_t>(limits_.entries_max, peer.entries_max)};
-}
-
-ABSL_ATTRIBUTE_COLD void Node::ReportTooLarge(AdmissionControl* admission,
-                                              const MessageView& message, size_t size_bound) {
+ABSL_ATTRIBUTE_NOINLINE ABSL_ATTRIBUTE_COLD void Node::ReportTooLarge(AdmissionControl* admission,
+                                                                      const MessageView& message,
+                                                                      size_t size_bound) {
   const CodecLimits limits = LimitsFor(admission);
   const bool by_peer = limits_.Allow(message);
   const CodecLimits& lower = by_peer ? limits : limits_;
@@ -225,14 +220,6 @@ ABSL_ATTRIBUTE_COLD void Node::ReportTooLarge(AdmissionControl* admission,
   if (admission == nullptr) return;
   admission->set_too_large({size_bound, limits.message_bytes_max, std::move(text)},
                            clock_->NowNs());
-}
-
-bool Node::CheckSize(AdmissionControl* admission, const MessageView& message, size_t size_bound) {
-  const CodecLimits limits = LimitsFor(admission);
-  const size_t elements = std::max(message.entries.size(), message.responses.size());
-  if (elements <= limits.entries_max && size_bound <= limits.message_bytes_max) return true;
-  ReportTooLarge(admission, message, size_bound);
-  return false;
 }
 
 SendResult Node::Check(AdmissionControl* admission, const MessageView& message, size_t size_bound) {

@@ -3,6 +3,7 @@
 
 // Node is one member of a cluster: a Transport without its sockets, NICs and clock.
 
+#include <algorithm>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -11,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/base/attributes.h"
 #include "absl/container/flat_hash_set.h"
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
@@ -208,11 +210,22 @@ class Node final {
     return core_.turn()->checks_holds() && !hold.empty() && limits_.Allow(message);
   }
   // Returns the limits of this node and of the links to a peer. `admission` can be null.
-  CodecLimits LimitsFor(const AdmissionControl* admission) const;
+  CodecLimits LimitsFor(const AdmissionControl* admission) const {
+    const MessageLimits peer = admission == nullptr ? MessageLimits() : admission->link_limits();
+    return {std::min<size_t>(limits_.message_bytes_max, peer.bytes_max),
+            std::min<size_t>(limits_.entries_max, peer.entries_max)};
+  }
   // Returns kAccepted, or why `message` cannot be sent to a peer, whatever its queues contain.
   SendResult Check(AdmissionControl* admission, const MessageView& message, size_t size_bound);
   // Returns false and notifies the operator if `message` exceeds LimitsFor(admission).
-  bool CheckSize(AdmissionControl* admission, const MessageView& message, size_t size_bound);
+  ABSL_ATTRIBUTE_ALWAYS_INLINE bool CheckSize(AdmissionControl* admission,
+                                              const MessageView& message, size_t size_bound) {
+    const CodecLimits limits = LimitsFor(admission);
+    const size_t elements = std::max(message.entries.size(), message.responses.size());
+    if (elements <= limits.entries_max && size_bound <= limits.message_bytes_max) return true;
+    ReportTooLarge(admission, message, size_bound);
+    return false;
+  }
   void ReportTooLarge(AdmissionControl* admission, const MessageView& message, size_t size_bound);
   // With HAWSER_SELF_CHECK, warns once if a field that is set by mistake prevents the prediction of
   // appends.

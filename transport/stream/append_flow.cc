@@ -29,14 +29,17 @@ AppendFlow::Range AppendFlow::OnAppend(GroupId group, const MessageView& append,
                                        const CodecLimits& limits) {
   if (append.entries.empty()) return {};
   Replica& replica = FindOrAddKey({group, append.to}, &replicas_);
-  if (replica.term != append.term) replica = {append.term, 0, std::nullopt, std::nullopt};
+  if (replica.term != append.term) replica = {append.term, 0, std::nullopt, 0, std::nullopt};
   Range range = NewEntries(replica, append);
   if (range.begin == range.end) return range;
   // The Raft has gone back, and waits for one response. Further parts could be rejected too, and
   // etcd's server sends only the last of several rejections.
   if (replica.missing.has_value()) range.end = EndOfPart(append, range, limits);
   replica.missing.reset();
-  if (append.index + range.begin != replica.end) replica.probe = append.index;
+  if (replica.end == 0 || append.index + range.begin != replica.end) {
+    replica.probe = append.index;
+    replica.probe_end = append.index + EndOfPart(append, range, limits);
+  }
   replica.end = append.index + range.end;
   return range;
 }
@@ -60,6 +63,10 @@ void AppendFlow::OnResponse(GroupId group, const MessageView& response) {
   if (replica->probe.has_value() &&
       (response.reject ? index != *replica->probe : index < *replica->probe)) {
     return;
+  }
+  // A follower discards a probe that begins below its commit index, and responds with that index.
+  if (replica->probe.has_value() && index > *replica->probe && index < replica->probe_end) {
+    replica->end = index;
   }
   replica->probe.reset();
   if (response.reject) {

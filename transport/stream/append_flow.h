@@ -60,6 +60,7 @@ class AppendFlow {
     uint64_t end = 0;
     // Where these entries begin, until a response shows that the follower's log matches there.
     std::optional<uint64_t> probe;
+    uint64_t probe_end = 0;  // The last entry of the first message among them.
     // The follower rejects an append that begins at this index or later.
     std::optional<uint64_t> missing;
   };

@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <deque>
+#include <memory>
 #include <utility>
 #include <vector>
 
@@ -19,6 +20,12 @@
 #include "transport/transport.h"
 
 namespace hawser::raft_network_internal {
+
+inline size_t EntryBytes(const MessageView& view) {
+  size_t bytes = 0;
+  for (const EntryView& entry : view.entries) bytes += entry.data.size();
+  return bytes;
+}
 
 // Collects the messages of a Ready, so that the transport gets them together.
 //
@@ -45,8 +52,20 @@ class Sender {
   // Adds a message, which must stay valid until Finish.
   void Add(const MessageView& view) {
     batch_.push_back({view.to, kGroup, view, {}});
-    for (const EntryView& entry : view.entries) batch_bytes_ += entry.data.size();
+    batch_bytes_ += EntryBytes(view);
     if (batch_bytes_ >= kBatchBytes) Flush();
+  }
+
+  // Sends a message behind those that were added. `owner` keeps its bytes valid until they are
+  // sent.
+  void Lend(const MessageView& view, std::shared_ptr<void> owner) {
+    using Owner = std::shared_ptr<void>;
+    Flush();
+    const Hold hold = {[](void* held) { delete static_cast<Owner*>(held); },
+                       new Owner(std::move(owner))};
+    const SendResult result = transport_->Send(view.to, kGroup, view, hold);
+    OnResult(view, result);
+    if (result != SendResult::kAccepted) hold.release(hold.argument);
   }
 
   // Sends the messages that were added, and returns the members that the Raft must probe again.

@@ -111,18 +111,19 @@ TEST_F(CMemoryTest, MessageThatFitsOnlyOnceIsReportedAsLost) {
   EXPECT_EQ(first.messages, 1u);
   EXPECT_EQ(first.record.result, HAWSER_LOSS_LINK_LOST);
   ExpectReceiverWorks();
-  SendLargeAppend();
-  EXPECT_EQ(PartOf<hawser_record>(RecordOfKind(node_, HAWSER_UNREACHABLE)).result,
-            HAWSER_LOSS_OVER_PEER_LIMIT);
+  std::string again = AppendRecord(2, kLargeBytes);
+  EXPECT_EQ(hawser_send(node_, &again[0], again.size()), 1);
+  EXPECT_EQ(PartOf<hawser_record>(again).result, HAWSER_TOO_LARGE);
   ExpectReceiverWorks();
 }
 
 TEST_F(CMemoryTest, RequestThatFitsOnlyOnceFails) {
   LimitReceiver();
-  const std::string response = Call(kLargeBytes);
-  EXPECT_EQ(PartOf<hawser_call>(response).status, HAWSER_CALL_SERVER_ERROR);
-  EXPECT_THAT(response, HasSubstr("there is no memory for the request"));
+  EXPECT_EQ(PartOf<hawser_call>(Call(kLargeBytes)).status, HAWSER_CALL_UNAVAILABLE);
   ExpectReceiverWorks();
+  const std::string response = Call(kLargeBytes);
+  EXPECT_EQ(PartOf<hawser_call>(response).status, HAWSER_CALL_NOT_SENT);
+  EXPECT_THAT(response, HasSubstr("too_large"));
 }
 
 TEST_F(CMemoryTest, MemoryOfLargeRecordsIsReturned) {

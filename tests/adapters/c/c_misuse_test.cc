@@ -75,8 +75,8 @@ TEST(CMisuseTest, InvalidHandlesBehaveLikeStoppedNodes) {
 }
 
 TEST(CMisuseTest, ChargeEndsOnlyOnceAndCanOutlastItsNode) {
-  hawser_node* const node = CreateNode(1);
-  EXPECT_EQ(hawser_payload_bytes_max(node, 2, 1), (256 << 20) - 224 - 42);
+  hawser_node* const node = CreateNode(1, "message_bytes_max=1048576");
+  EXPECT_EQ(hawser_payload_bytes_max(node, 2, 1), (1 << 20) - 224 - 42);
   EXPECT_EQ(hawser_payload_bytes_max(node, 2, SIZE_MAX), -1);
   const uint64_t all = hawser_memory_bytes_max(node);
   const uint64_t first = hawser_charge(node, 2, 7, all);

@@ -53,32 +53,10 @@ class ResendingTest : public ::testing::Test, public RecordingRaft {
   FakeNode* b_ = nullptr;
 };
 
-TEST_F(ResendingTest, MessageOverThePeersLimitIsReportedInLaterTurnsWhileOtherGroupsGoOn) {
-  const TestAppend large(1, std::string(200000, 'x'));
-  send_ = [&] {
-    a_->Send(2, /*group=*/0, large.view());
-    a_->Send(2, /*group=*/1, TestAppend(repetitions_).view());
-  };
-  on_unreachable = [&] { Repeat(); };
-  ExpectSeveralTurns();
-  EXPECT_TRUE(cluster_.RunUntil([&] { return b_->raft.MessageCount() == kRepetitions; }));
-}
-
-TEST_F(ResendingTest, PauseBetweenReportsOfOneGroupDelaysNoOtherGroup) {
-  const TestAppend large(1, std::string(200000, 'x'));
-  send_ = [&] {
-    a_->Send(2, /*group=*/0, large.view());
-    a_->Send(2, /*group=*/0, TestAppend(2).view());
-  };
-  on_unreachable = [&] { Repeat(); };
-  Repeat();
+TEST_F(ResendingTest, MessageOverThePeersLimitIsRefusedWithoutAReport) {
+  EXPECT_EQ(a_->Send(2, 0, TestAppend(1, std::string(200000, 'x')).view()), SendResult::kTooLarge);
   cluster_.RunFor(100);
-  EXPECT_LT(repetitions_, 25);
-  for (uint64_t index = 0; index < 10; ++index) {
-    a_->Send(2, /*group=*/1, TestAppend(index).view());
-    cluster_.RunFor(1);
-    EXPECT_EQ(a_->Describe(2).ledger.queued.messages, 2u);
-  }
+  EXPECT_EQ(unreachable, 0u);
 }
 
 TEST_F(ResendingTest, RefusedCallEndsInALaterTurn) {

@@ -116,6 +116,12 @@ TEST_F(AppendFlowTest, ProbeThatTheFollowerHasDroppedTravelsAgain) {
   EXPECT_EQ(Send(10, 20), Span(10, 20));
 }
 
+TEST_F(AppendFlowTest, ProbeBelowTheCommitIndexCountsAsDiscarded) {
+  Send(10, 20);
+  Accept(15);
+  EXPECT_EQ(Send(15, 25), Span(15, 25));
+}
+
 TEST_F(AppendFlowTest, EntriesTravelAgainAfterALoss) {
   Send(10, 20);
   flow_.OnLoss();

@@ -82,8 +82,7 @@ TEST_F(TransferRepeatTest, SnapshotThatIsSentAgainContinues) {
   const TransferOutcome* const again = Send(a_, 5, 2, ReadMemory(content_, {}));
   ASSERT_TRUE(Ends(again));
   EXPECT_EQ(again->status, CallStatus::kOk) << again->text;
-  EXPECT_EQ(first->status, CallStatus::kServerError);
-  EXPECT_EQ(first->text, "node 1 has sent this snapshot again");
+  EXPECT_EQ(first->status, CallStatus::kSuperseded);
   // What was under way when the snapshot was sent again arrives twice.
   EXPECT_LE(BytesSent(a_), kBytes * 3 / 2);
   ExpectStored(content_);
@@ -243,7 +242,7 @@ TEST_F(TransferRepeatTest, SnapshotThatIsBeingInstalledIsNotSentAgain) {
   std::move(waiting_[0])(absl::OkStatus());
   ASSERT_TRUE(Ends(again));
   EXPECT_EQ(again->status, CallStatus::kOk) << again->text;
-  EXPECT_EQ(first->status, CallStatus::kOk) << first->text;
+  EXPECT_EQ(first->status, CallStatus::kSuperseded);
   EXPECT_EQ(installed, 1);
   EXPECT_LE(BytesSent(a_) - bytes_before, 10000u);
   waiting_.clear();
@@ -265,7 +264,7 @@ TEST_F(TransferRepeatTest, OtherSnapshotDoesNotInterruptInstallation) {
   for (ContentWriter::Done& done : waiting_) std::move(done)(absl::OkStatus());
   waiting_.clear();
   ASSERT_TRUE(Ends(first) && Ends(next));
-  EXPECT_EQ(first->status, CallStatus::kOk) << first->text;
+  EXPECT_EQ(first->status, CallStatus::kSuperseded);
   EXPECT_EQ(next->status, CallStatus::kOk) << next->text;
   ExpectNothingLeft();
 }
