@@ -10,7 +10,6 @@
 #include "absl/strings/str_cat.h"
 #include "base/log.h"
 #include "base/monotonic.h"
-#include "codec/raftpb_wire.h"
 #include "transport/memory/checked_hold.h"
 
 namespace hawser {
@@ -220,13 +219,6 @@ ABSL_ATTRIBUTE_NOINLINE ABSL_ATTRIBUTE_COLD void Node::ReportTooLarge(AdmissionC
   if (admission == nullptr) return;
   admission->set_too_large({size_bound, limits.message_bytes_max, std::move(text)},
                            clock_->NowNs());
-}
-
-SendResult Node::Check(AdmissionControl* admission, const MessageView& message, size_t size_bound) {
-  const bool known = static_cast<int>(message.type) < kMessageTypeCount;
-  if (!known || IsLocalOnly(message.type)) return SendResult::kLocalOnlyType;
-  if (!CheckSize(admission, message, size_bound)) return SendResult::kTooLarge;
-  return IsEncodable(message) ? SendResult::kAccepted : SendResult::kMalformed;
 }
 
 SendResult Node::Send(NodeId node, GroupId group, const MessageView& message, Hold hold) {

@@ -21,6 +21,7 @@
 #include "base/clock.h"
 #include "base/mutex.h"
 #include "codec/message_codec.h"
+#include "codec/raftpb_wire.h"
 #include "transport/batch.h"
 #include "transport/call.h"
 #include "transport/calls/endpoints.h"
@@ -216,7 +217,13 @@ class Node final {
             std::min<size_t>(limits_.entries_max, peer.entries_max)};
   }
   // Returns kAccepted, or why `message` cannot be sent to a peer, whatever its queues contain.
-  SendResult Check(AdmissionControl* admission, const MessageView& message, size_t size_bound);
+  ABSL_ATTRIBUTE_ALWAYS_INLINE SendResult Check(AdmissionControl* admission,
+                                                const MessageView& message, size_t size_bound) {
+    const bool known = static_cast<int>(message.type) < kMessageTypeCount;
+    if (!known || IsLocalOnly(message.type)) return SendResult::kLocalOnlyType;
+    if (!CheckSize(admission, message, size_bound)) return SendResult::kTooLarge;
+    return IsEncodable(message) ? SendResult::kAccepted : SendResult::kMalformed;
+  }
   // Returns false and notifies the operator if `message` exceeds LimitsFor(admission).
   ABSL_ATTRIBUTE_ALWAYS_INLINE bool CheckSize(AdmissionControl* admission,
                                               const MessageView& message, size_t size_bound) {
