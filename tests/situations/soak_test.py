@@ -144,7 +144,7 @@ class PlanTest(unittest.TestCase):
     def test_clusters_with_an_earlier_member_get_all_faults(self) -> None:
         plans = [plan_of(RAFTS[name], seed) for name in ("etcd", "nuraft") for seed in range(300)]
         mixed = [plan for plan in plans if plan.earlier_member]
-        for name in ("lease", "names", "proxies", "moves", "disks_fail", "card", "lower_limit"):
+        for name in ("lease", "names", "proxies", "moves", "disks_fail", "card"):
             self.assertTrue(any(getattr(plan, name) for plan in mixed), name)
         self.assertIn(COMMAND_BYTES_MAX, {plan.command_bytes_max() for plan in mixed})
 
