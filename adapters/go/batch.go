@@ -20,7 +20,7 @@ func (n *Node) SendBatch(batch []Envelope) []error {
 			continue
 		}
 		end, bytes := begin+1, batch[begin].parcel().size()
-		for ; end < len(batch) && n.fits(batch[end].parcel()); end++ {
+		for ; end < len(batch) && batch[end].parcel().fits(); end++ {
 			size := batch[end].parcel().size()
 			if bytes+size > sendBatchBytes {
 				break

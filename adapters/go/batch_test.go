@@ -166,7 +166,7 @@ func TestEachMessageOfBatchHasItsOwnResult(t *testing.T) {
 	batch := oneForEachGroup(6, 3)
 	batch[0].Message.Entries = []Entry{{Data: []byte("first")}}
 	batch[0].Unknown.Entries = [][]byte{{0x32, 1, 'c'}}
-	batch[1].Unknown.Message = untouched(t, defaultMessageBytesMax+1)
+	batch[1].Unknown.Message = untouched(t, highestMessageBytesMax+1)
 	batch[2].Node = 5
 	batch[3].Unknown.Message = []byte{0xa2, 1, 9}
 	batch[4].Unknown.Entries = [][]byte{{0x32, 1, 'c'}}

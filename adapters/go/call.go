@@ -74,24 +74,24 @@ type Call struct {
 // Go sends a request and returns without waiting for the response. Without a timeout (0), the call
 // waits as long as the peer is connected, and at most 60 s for a peer that is not. A negative
 // timeout has already passed, and one of more than 49.7 days counts as 49.7 days. A request above
-// message_bytes_max ends with NotSent.
+// the message_bytes_max of either node ends with NotSent.
 func (n *Node) Go(node uint64, endpoint string, request []byte, lane Lane, timeout time.Duration) *Call {
-	if err := n.checkRequest(endpoint, len(request)); err != nil {
+	if err := checkRequest(endpoint, len(request)); err != nil {
 		return n.refusedCall(err)
 	}
 	return n.GoAppend(node, endpoint, len(request), func(to []byte) []byte { return append(to, request...) }, lane, timeout)
 }
 
 // GoAppend is like Go, but saves a copy of the request: write appends it to an empty slice that has room for bytes.
-// If bytes is negative or above 1000 MiB, the call ends with NotSent, and write is not called.
+// If bytes is negative or above 2 GiB less 512 KiB, the call ends with NotSent, and write is not called.
 func (n *Node) GoAppend(node uint64, endpoint string, bytes int, write func([]byte) []byte, lane Lane, timeout time.Duration) *Call {
 	if timeout < 0 {
 		return n.refusedCall(errNegativeTimeout())
 	}
-	if bytes < 0 || bytes > requestRoomMax {
+	if bytes < 0 || bytes > highestMessageBytesMax {
 		return n.refusedCall(notSentError("the size %d is negative or too large for a request", bytes))
 	}
-	if err := n.checkRequest(endpoint, 0); err != nil {
+	if err := checkRequest(endpoint, 0); err != nil {
 		return n.refusedCall(err)
 	}
 	begin := requestOffset(endpoint)
@@ -220,7 +220,7 @@ type Request struct {
 // Respond sends the response. If that is impossible, for example because the response exceeds
 // message_bytes_max, the call ends with ServerError.
 func (r *Request) Respond(response []byte) {
-	if len(response) > r.node.bytesMax {
+	if len(response) > highestMessageBytesMax {
 		r.Fail(ServerError, "the response is larger than message_bytes_max")
 	} else if err := r.end(C.HAWSER_CALL_OK, response); err != nil {
 		r.Fail(ServerError, "the response cannot be sent: "+err.Error())

@@ -45,7 +45,7 @@ type ContentTimeouts struct {
 // be made to a node at a time.
 func (n *Node) CallWithContent(ctx context.Context, node uint64, endpoint string, request []byte,
 	content io.Reader, timeouts ContentTimeouts) ([]byte, error) {
-	if err := n.checkRequest(endpoint, len(request)); err != nil {
+	if err := checkRequest(endpoint, len(request)); err != nil {
 		return nil, err
 	}
 	if timeouts.Stall < 0 || timeouts.Response < 0 {

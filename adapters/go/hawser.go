@@ -144,11 +144,10 @@ type Handler struct {
 type Node struct {
 	c        *C.hawser_node
 	id       uint64
-	bytesMax int // The option message_bytes_max.
 	log      logQueue
 	held     heldMessages
 	pemFiles pemFiles
-	tooLarge atomic.Uint64 // The number of messages that checkMessage has refused.
+	tooLarge atomic.Uint64 // The number of messages that refuseTooLarge has seen.
 	stopped  chan struct{} // Closed with mu, when all calls and snapshots have ended for good.
 	ended    chan struct{} // Closed when the event loop has ended and the node is freed.
 
@@ -167,7 +166,6 @@ type Node struct {
 	lastTag   uint64
 	calls     map[uint64]*Call             // Without a response, by tag.
 	snapshots map[uint64]*snapshotTransfer // Without a result, by id.
-	sendingTo map[destination]bool         // Of the calls of SendSnapshotEnvelope that are running.
 	connected map[uint64]bool              // Its keys are the connected nodes. True if the node has dialed.
 }
 
@@ -179,7 +177,6 @@ type destination struct{ node, group uint64 }
 func New(options Options, handler Handler) (*Node, error) {
 	n := &Node{
 		id:        options.NodeID,
-		bytesMax:  options.messageBytesMax(),
 		handler:   handler,
 		log:       logQueue{to: options.Logger},
 		stopped:   make(chan struct{}),
@@ -188,7 +185,6 @@ func New(options Options, handler Handler) (*Node, error) {
 		relays:    relays{closing: make(chan struct{})},
 		calls:     map[uint64]*Call{},
 		snapshots: map[uint64]*snapshotTransfer{},
-		sendingTo: map[destination]bool{},
 		connected: map[uint64]bool{},
 	}
 	n.dials, n.endDials = context.WithCancel(context.Background())

@@ -1,12 +1,10 @@
-//go:build go1.22
-
 package hawser
 
 // #include "hawser/adapters/c/hawser.h"
 import "C"
 
 import (
-	"runtime"
+	"math"
 	"sync"
 	"unsafe"
 )
@@ -15,24 +13,25 @@ import (
 const heldBytesMin = 32 << 10
 
 // SendHeld is like SendEnvelope, but does not copy entries of 32 KiB and more. Their data must never
-// change again, and must not be unmapped. Before Go 1.22, it copies all entries.
+// change again, and must not be unmapped.
 func (n *Node) SendHeld(node, group uint64, m *Message) error {
 	saved := bytesSavedByHolding(m)
 	if saved == 0 {
 		return n.send(parcelOf(node, group, m))
 	}
-	if err := n.checkMessage(parcelOf(node, group, m)); err != nil {
-		return err
+	size := m.Size()
+	if size > math.MaxUint32 || size-saved > highestMessageBytesMax {
+		return n.refuseTooLarge(parcelOf(node, group, m))
 	}
-	b := newBuffer(m.Size() - saved + 8)
+	b := newBuffer(size - saved + 8)
 	defer b.free()
-	pinner := new(runtime.Pinner)
+	pinned := new(pinner)
 	header := b.addMessageHeader(node, group, m)
 	header.record.kind = C.HAWSER_HELD_MESSAGE
 	for i := range m.Entries {
 		e := &m.Entries[i]
 		if entry := b.addEntryHeader(e); len(e.Data) >= heldBytesMin {
-			pinner.Pin(&e.Data[0])
+			pinned.Pin(&e.Data[0])
 			entry._type |= C.HAWSER_AT_ADDRESS
 			*take[uint64](b) = uint64(uintptr(unsafe.Pointer(&e.Data[0])))
 		} else {
@@ -40,7 +39,7 @@ func (n *Node) SendHeld(node, group uint64, m *Message) error {
 		}
 	}
 	b.addMessageEnd(m)
-	tag := n.held.add(pinner)
+	tag := n.held.add(pinned)
 	*take[uint64](b) = tag
 	err := b.send(n)
 	if err != nil {
@@ -67,17 +66,17 @@ func bytesSavedByHolding(m *Message) (saved int) {
 type heldMessages struct {
 	mu      sync.Mutex
 	lastTag uint64
-	pinners map[uint64]*runtime.Pinner // By tag.
+	pinners map[uint64]*pinner // By tag.
 }
 
-func (h *heldMessages) add(pinner *runtime.Pinner) (tag uint64) {
+func (h *heldMessages) add(pinned *pinner) (tag uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.pinners == nil {
-		h.pinners = map[uint64]*runtime.Pinner{}
+		h.pinners = map[uint64]*pinner{}
 	}
 	h.lastTag++
-	h.pinners[h.lastTag] = pinner
+	h.pinners[h.lastTag] = pinned
 	return h.lastTag
 }
 

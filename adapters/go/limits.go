@@ -1,39 +1,22 @@
 package hawser
 
 // The records of the C interface have fields of 32 bits. The checks in this file come before each
-// conversion to such a field, and before memory is reserved for a record.
+// conversion to such a field, and before memory is reserved for a record. The library checks the limits
+// of the node and of its peer, and reports the refusals to the operator.
 
 import (
 	"fmt"
 	"math"
-	"strconv"
 	"time"
 )
 
 // The limits of the library.
 const (
-	defaultMessageBytesMax = 256 << 20
-	highestMessageBytesMax = 500 << 20
+	highestMessageBytesMax = 2<<30 - 512<<10 // Also the default of message_bytes_max.
 	highestEntriesMax      = 1 << 20
 	endpointNameBytesMax   = 64
 	failureTextBytesMax    = 256
 )
-
-// requestRoomMax limits the room of GoAppend, which is an estimate and can exceed the request.
-const requestRoomMax = 2 * highestMessageBytesMax
-
-// messageBytesMax returns the value of the option message_bytes_max.
-func (o *Options) messageBytesMax() int {
-	text, isSet := o.find("message_bytes_max")
-	if !isSet {
-		return defaultMessageBytesMax
-	}
-	bytes, err := strconv.Atoi(text)
-	if err != nil || bytes > highestMessageBytesMax {
-		return highestMessageBytesMax // hawser_create decides whether the value is valid.
-	}
-	return bytes
-}
 
 // dataBytes returns the sum of the lengths of all byte slices in the message.
 func (p parcel) dataBytes() uint64 {
@@ -46,36 +29,41 @@ func (p parcel) dataBytes() uint64 {
 	return bytes
 }
 
-// fits returns false for a message that is certainly too large. The library has the exact limits.
-func (n *Node) fits(p parcel) bool {
+// fits returns false for a message that is too large with any options.
+func (p parcel) fits() bool {
 	return len(p.message.Entries) <= highestEntriesMax && len(p.unknown.Entries) <= highestEntriesMax &&
-		p.dataBytes() <= uint64(n.bytesMax)
+		p.dataBytes() <= highestMessageBytesMax
 }
 
 // checkMessage logs and returns ErrTooLarge if a message does not fit.
 func (n *Node) checkMessage(p parcel) error {
-	if n.fits(p) {
+	if p.fits() {
 		return nil
 	}
+	return n.refuseTooLarge(p)
+}
+
+// refuseTooLarge logs a message that cannot be passed to the library, and returns ErrTooLarge.
+func (n *Node) refuseTooLarge(p parcel) error {
 	// Raft sends such a message repeatedly, so only powers of two are logged.
 	if count := n.tooLarge.Add(1); count&(count-1) == 0 {
 		n.log.add(logLevelWarning, fmt.Sprintf(
-			"a message with %d entries and %d bytes is refused (%d so far): it exceeds "+
-				"message_bytes_max (%d) or message_entries_max",
-			len(p.message.Entries), p.dataBytes(), count, n.bytesMax))
+			"a message with %d entries and %d bytes is refused (%d so far): no message can have more "+
+				"than %d entries or %d bytes; write smaller entries, or send fewer at a time",
+			len(p.message.Entries), p.dataBytes(), count, highestEntriesMax, highestMessageBytesMax))
 	}
 	return ErrTooLarge
 }
 
 // checkRequest returns an error for a call that is too large to be sent.
-func (n *Node) checkRequest(endpoint string, bytes int) error {
+func checkRequest(endpoint string, bytes int) error {
 	if len(endpoint) > endpointNameBytesMax {
 		return notSentError("the name of the endpoint has %d bytes; the limit is %d",
 			len(endpoint), endpointNameBytesMax)
 	}
-	if bytes > n.bytesMax {
-		return notSentError("the request is too large: it has %d bytes, and message_bytes_max is %d",
-			bytes, n.bytesMax)
+	if bytes > highestMessageBytesMax {
+		return notSentError("the request is too large: it has %d bytes, and no message can have more than %d",
+			bytes, highestMessageBytesMax)
 	}
 	return nil
 }

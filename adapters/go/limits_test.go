@@ -69,7 +69,7 @@ func expectNoEarlierRequest(t *testing.T, a *Node, requests chan string) {
 	}
 }
 
-var tooLargeSizes = []int{256<<20 + 1, 1<<32 + 16}
+var tooLargeSizes = []int{highestMessageBytesMax + 1, 1<<32 + 16}
 
 func TestTooLargeRequestIsRefusedWithoutMemory(t *testing.T) {
 	a, requests := recordingPair(t)
@@ -115,6 +115,9 @@ func TestTooLargeMessageIsRefusedWithoutMemory(t *testing.T) {
 		if err := a.SendEnvelope(e); err != ErrTooLarge {
 			t.Errorf("Send: %v", err)
 		}
+		if err := a.SendHeld(2, 0, &m); err != ErrTooLarge {
+			t.Errorf("SendHeld: %v", err)
+		}
 		if err := a.SendSnapshotEnvelope(soon(t), e, strings.NewReader(""), 0); err != ErrTooLarge {
 			t.Errorf("SendSnapshot: %v", err)
 		}
@@ -139,12 +142,56 @@ func TestTooLargeMessageIsRefusedWithoutMemory(t *testing.T) {
 	}
 }
 
-func TestOptionSetsLimitOfMessages(t *testing.T) {
-	a := create(t, 1, Handler{}, map[string]string{"message_bytes_max": " 65536\n"})
-	for size, expected := range map[int]error{65536: ErrUnknownPeer, 65537: ErrTooLarge} {
-		m := Message{Type: 8, Context: make([]byte, size)}
-		if err := a.SendEnvelope(&Envelope{Node: 2, Message: m}); err != expected {
-			t.Errorf("%d bytes: %v", size, err)
+func TestModuleKnowsHighestLimitOfLibrary(t *testing.T) {
+	for limit, expected := range map[uint32]error{highestMessageBytesMax: nil, highestMessageBytesMax + 1: ErrOptions} {
+		node, err := New(Options{NodeID: 1, Cluster: "test"}.WithMessageBytesMax(limit), Handler{})
+		if err == nil {
+			node.Close()
+		}
+		if !errors.Is(err, expected) {
+			t.Errorf("%d bytes: %v", limit, err)
+		}
+	}
+}
+
+func TestLimitOfEitherNodeRefusesMessagesCallsAndResponses(t *testing.T) {
+	data := make([]byte, 65537)
+	handler := Handler{Endpoints: map[string]func(*Request){
+		"put": func(r *Request) { r.Respond(nil) },
+		"get": func(r *Request) { r.Respond(data) },
+	}}
+	a := create(t, 1, handler, map[string]string{"message_bytes_max": "65536"})
+	b := create(t, 2, handler, nil)
+	must(t, errors.Join(a.SetPeer(2, b.Address()), b.SetPeer(1)))
+	for from, to := range map[*Node]uint64{a: 2, b: 1} {
+		must(t, errorOfCall(t, from.Go(to, "put", nil, Normal, 0)))
+		m := Message{Type: MsgApp, Entries: []Entry{{Data: data}}}
+		if err := from.SendEnvelope(&Envelope{Node: to, Message: m}); err != ErrTooLarge {
+			t.Errorf("Send to %d: %v", to, err)
+		}
+		if err := from.SendHeld(to, 0, &m); err != ErrTooLarge {
+			t.Errorf("SendHeld to %d: %v", to, err)
+		}
+		call := from.Go(to, "put", data, Normal, 0)
+		if expectStatus(t, errorOfCall(t, call), NotSent, ""); call.Refusal != ErrTooLarge {
+			t.Errorf("the call to %d: %v", to, call.Refusal)
+		}
+		expectStatus(t, errorOfCall(t, from.Go(to, "get", nil, Normal, 0)), ServerError, "")
+	}
+}
+
+func TestFlowRulesCutAppendAboveLimit(t *testing.T) {
+	counts := make(chan int, 8)
+	a := create(t, 1, Handler{}, map[string]string{"message_bytes_max": "65536", "flow_rules": "true"})
+	connect(t, a, 2, Handler{Envelope: func(e *Envelope) { counts <- len(e.Message.Entries) }})
+	m := Message{Type: MsgApp, To: 2, Term: 1}
+	for index := uint64(1); index <= 3; index++ {
+		m.Entries = append(m.Entries, Entry{Term: 1, Index: index, Data: make([]byte, 40000)})
+	}
+	must(t, a.SendEnvelope(&Envelope{Node: 2, Message: m}))
+	for range m.Entries {
+		if count := receive(t, counts); count != 1 {
+			t.Fatalf("a part has %d entries", count)
 		}
 	}
 }
@@ -312,8 +359,8 @@ func TestUnusableTempDirectoryStopsOnlyReceiverOfSnapshots(t *testing.T) {
 }
 
 func TestPayloadBytesMaxHasTheLimitsOfAMessage(t *testing.T) {
-	a, _ := recordingPair(t)
-	if bytes := a.PayloadBytesMax(2, 1); bytes != defaultMessageBytesMax-224-42 {
+	a := create(t, 1, Handler{}, map[string]string{"message_bytes_max": "65536"})
+	if bytes := a.PayloadBytesMax(2, 1); bytes != 65536-224-42 {
 		t.Errorf("one entry can have %d bytes", bytes)
 	}
 	for _, entries := range []int{-1, highestEntriesMax} {

@@ -85,7 +85,7 @@ func TestSlowLoggerHasItsLinesWhenCloseReturns(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	node.SendEnvelope(&Envelope{Node: 2, Message: Message{Type: 8, Context: untouched(t, 257<<20)}})
+	node.SendEnvelope(&Envelope{Node: 2, Message: Message{Type: 8, Context: untouched(t, highestMessageBytesMax+1)}})
 	node.Close()
 	if !written.Load() {
 		t.Error("the line is missing")

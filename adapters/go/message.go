@@ -160,7 +160,8 @@ func (m *Message) Size() int {
 // SendEnvelope sends a copy of a message, and never blocks. If it refuses the message, it returns
 // the reason, such as ErrQueueFull. Handler.Unreachable reports messages that are lost later.
 //
-// A message that can exceed message_bytes_max with its encoded fields is refused with ErrTooLarge.
+// A message above PayloadBytesMax is refused with ErrTooLarge, unless the option flow_rules lets the
+// node cut it. The node checks that limit after the copy, so prefer SendHeld for very large entries.
 func (n *Node) SendEnvelope(e *Envelope) error { return n.send(e.parcel()) }
 
 func (n *Node) send(p parcel) error {

@@ -161,7 +161,7 @@ func (n *process) checkResult(ctx context.Context, peer uint64, k key, err error
 
 // busyErrors matches the errors of operations that were refused because of other operations.
 var busyErrors = regexp.MustCompile(
-	"another snapshot|a later term|other content is on its way|queue_bytes|queue_messages")
+	"another snapshot|superseded|a later term|other content is on its way|queue_bytes|queue_messages")
 
 // manage calls one of the methods that send nothing.
 func (n *process) manage(g generator, isHandler bool) {

@@ -10,6 +10,10 @@ import (
 	"strings"
 )
 
+// ErrSuperseded is the result of a snapshot after which another one has been started for the same node,
+// group and Message.To. Report nothing to the Raft, which would take it for the result of the later one.
+var ErrSuperseded = errors.New("hawser: a later snapshot has superseded this one")
+
 // SnapshotError explains why a snapshot was not received.
 type SnapshotError struct{ Text string }
 
@@ -32,13 +36,12 @@ type snapshotTransfer struct {
 // the node stops, data fails, size is negative, or the peer refuses the snapshot or has been away for
 // 60 s. Most programs use CallWithContent, which needs no file at the peer.
 //
-// One snapshot of each group can be sent to a node at a time. The peer needs the option
-// snapshot_directory, and its Handler.SnapshotEnvelope gets a file. data is read like the content of
-// CallWithContent. Like io.CopyN, the function reads nothing after size bytes, and fails if there are
-// fewer.
+// The peer needs the option snapshot_directory, and its Handler.SnapshotEnvelope gets a file. data is
+// read like the content of CallWithContent. Like io.CopyN, the function reads nothing after size bytes,
+// and fails if there are fewer.
 //
-// If the Raft starts another snapshot for the node, cancel the earlier one and wait for its end. Do
-// not report its result, which a Raft like etcd's would take for that of the later snapshot.
+// A later snapshot for the same node, group and Message.To replaces this one, which then returns
+// ErrSuperseded. Report every other result to the Raft.
 func (n *Node) SendSnapshotEnvelope(ctx context.Context, e *Envelope, data io.Reader, size int64) error {
 	p := e.parcel()
 	if size < 0 {
@@ -50,10 +53,6 @@ func (n *Node) SendSnapshotEnvelope(ctx context.Context, e *Envelope, data io.Re
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if err := n.reserveDestination(p.destination); err != nil {
-		return err
-	}
-	defer n.releaseDestination(p.destination)
 	source, err := newPipeSource(n)
 	if err != nil {
 		return err
@@ -62,30 +61,14 @@ func (n *Node) SendSnapshotEnvelope(ctx context.Context, e *Envelope, data io.Re
 	if err != nil {
 		return err
 	}
-	if err := source.run(ctx, data, size, s.ended); err != nil {
-		return err
+	if err = source.run(ctx, data, size, s.ended); err == nil {
+		return s.result
 	}
-	return s.result
-}
-
-// reserveDestination keeps a second snapshot from replacing the one that a peer is receiving.
-func (n *Node) reserveDestination(to destination) error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if hasClosed(n.stopped) {
-		return ErrStopped
+	// The program may have closed data or ended ctx because it has started a later snapshot.
+	if closesWithin(s.ended, blockedHandlerTime) && s.result == ErrSuperseded {
+		return ErrSuperseded
 	}
-	if n.sendingTo[to] {
-		return errors.New("hawser: another snapshot of the group is being sent to the node")
-	}
-	n.sendingTo[to] = true
-	return nil
-}
-
-func (n *Node) releaseDestination(to destination) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	delete(n.sendingTo, to)
+	return err
 }
 
 // startSnapshot passes a snapshot to the library, which then waits for its data.
@@ -121,6 +104,8 @@ func (n *Node) endSnapshot(id uint64, status Status, text string) {
 	case s == nil: // The node has stopped.
 	case status == C.HAWSER_CALL_OK:
 		s.end(nil)
+	case status == C.HAWSER_CALL_SUPERSEDED:
+		s.end(ErrSuperseded)
 	default:
 		s.end(snapshotErrorOf(status, text))
 		if n.handler.Unreachable != nil {

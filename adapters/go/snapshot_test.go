@@ -49,6 +49,36 @@ func TestStalledSnapshotEndsWithContext(t *testing.T) {
 	}
 }
 
+func TestEarlierSnapshotIsSupersededAndMakesNoGroupUnreachable(t *testing.T) {
+	a := create(t, 1, Handler{Unreachable: func(_, _ uint64) { t.Error("Unreachable is called") }}, nil)
+	connect(t, a, 2, Handler{})
+	data, reading := stalledReader(t)
+	earlier := sendInBackground(soon(t), a, data, 1000)
+	receive(t, reading)
+	must(t, receive(t, sendInBackground(soon(t), a, strings.NewReader("x"), 1)))
+	if err := receive(t, earlier); err != ErrSuperseded {
+		t.Error(err)
+	}
+}
+
+func TestEarlierSnapshotIsSupersededEvenIfItsContextEnds(t *testing.T) {
+	a := create(t, 1, Handler{}, nil)
+	must(t, a.SetPeer(2))
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	var ended []chan error
+	for len(ended) < 2 {
+		data, reading := stalledReader(t)
+		ended = append(ended, sendInBackground(ctx, a, data, 1000))
+		receive(t, reading)
+	}
+	cancel()
+	earlier, later := receive(t, ended[0]), receive(t, ended[1])
+	if earlier != ErrSuperseded || later != context.Canceled {
+		t.Errorf("the results are %v, and %v", earlier, later)
+	}
+}
+
 func TestStalledSnapshotEndsWithNodeOrPeer(t *testing.T) {
 	for _, end := range []func(*Node){func(n *Node) { n.Close() }, func(n *Node) { n.RemovePeer(2) }} {
 		a, _ := pair(t, Handler{})

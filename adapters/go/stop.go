@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// blockedHandlerTime is how long the operations of a stopped node wait for their results while a
-// function of the handler does not return.
+// blockedHandlerTime is how long a cancelled snapshot and the operations of a stopped node wait for
+// their results while a function of the handler does not return.
 const blockedHandlerTime = time.Second
 
 var errHandlerExited = fmt.Errorf("%w, because its handler has called runtime.Goexit", ErrStopped)
