@@ -163,7 +163,8 @@ func TestAppendIsSuccessOnlyIfAllItsPartsAre(t *testing.T) {
 }
 
 func TestLowLimitsForMessagesAtOneServerDoNotStopAppends(t *testing.T) {
-	limited := newTransport(t, "message_entries_max=1", "merge_runs=true", "message_bytes_max=65536")
+	limited := newTransport(t, "message_entries_max=1", "merge_runs=true", "flow_rules=true",
+		"message_bytes_max=65536")
 	usual := newTransport(t)
 	for leader, follower := range map[*Transport]*Transport{limited: usual, usual: limited} {
 		request := appendOf(1, slices.Repeat([]int{1000}, 100)...)
@@ -449,7 +450,7 @@ func TestPartThatIsRepeatedAfterItsRefusalHasTheHeader(t *testing.T) {
 	const unknownPeer = 77
 	leader := newTransport(t)
 	s := newStream(leader, unknownPeer, flightBytesMax)
-	if s.sendPart(appendOf(1, 10), 0, 0) == nil {
+	if s.sendPart(appendOf(1, 10), 0) == nil {
 		t.Fatal("the part was accepted")
 	}
 	if m, _ := s.encoder.encode(1, appendOf(1, 10)); len(m.Context) == 0 {

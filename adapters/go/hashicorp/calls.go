@@ -19,14 +19,13 @@ const (
 	preVoteEndpoint    = "prevote"
 	timeoutNowEndpoint = "timeout"
 	snapshotEndpoint   = "install"
-	entryEndpoint      = "entry" // See large_entries.go.
 )
 
 // joiningEndpoints are those that a server needs before it knows the caller. A server that joins has no
 // configuration, one that lags can miss its leader, and the transport of a plain raft.NewRaft knows
 // nobody after a restart. Each of them must follow that leader and be able to vote, or to succeed it.
 // Raft decides on these requests, as with the stock transport, and no response has data of the log.
-var joiningEndpoints = []string{helloEndpoint, heartbeatEndpoint, snapshotEndpoint, entryEndpoint,
+var joiningEndpoints = []string{helloEndpoint, heartbeatEndpoint, snapshotEndpoint,
 	voteEndpoint, preVoteEndpoint, timeoutNowEndpoint}
 
 // call sends a request and waits for the response.
@@ -93,7 +92,7 @@ func (t *Transport) endpoints() endpointsByName {
 
 // contentEndpoints is endpoints for the calls with content.
 func (t *Transport) contentEndpoints() endpointsByName {
-	return endpointsByName{snapshotEndpoint: t.receiveSnapshot, entryEndpoint: t.arrived.receive}
+	return endpointsByName{snapshotEndpoint: t.receiveSnapshot}
 }
 
 // endpointFor returns an endpoint for a kind of request whose order does not matter.

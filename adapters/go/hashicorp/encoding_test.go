@@ -112,12 +112,12 @@ func TestMessageWithoutItsLastByteIsRefused(t *testing.T) {
 	var encoder appendEncoder
 	first, _ := encoder.encode(1, smallAppend())
 	first.Context = first.Context[:len(first.Context)-1]
-	if _, _, _, err := decodeAppend(first); err == nil {
+	if _, _, err := decodeAppend(first); err == nil {
 		t.Error("the context is accepted")
 	}
 	second, _ := encoder.encode(1, smallAppend())
 	second.Entries[1].Data = second.Entries[1].Data[:len(second.Entries[1].Data)-1]
-	if _, _, _, err := decodeAppend(second); err == nil {
+	if _, _, err := decodeAppend(second); err == nil {
 		t.Error("the entry is accepted")
 	}
 	var m hawser.Message

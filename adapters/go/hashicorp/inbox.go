@@ -114,12 +114,9 @@ func (in *inbox) add(node uint64, m *hawser.Message) error {
 	if !in.transport.admission.admits(node) {
 		return errNotAdmitted
 	}
-	header, entries, ticket, err := decodeAppend(m)
+	header, entries, err := decodeAppend(m)
 	if err != nil {
 		return err
-	}
-	if ticket != 0 && !in.transport.arrived.take(entryName{node, ticket}, &entries[0]) {
-		return errEntryMissing
 	}
 	from := in.originOf(node, m.From, header)
 	if from == nil {

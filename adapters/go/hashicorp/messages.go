@@ -9,8 +9,7 @@ package hashicorp
 // message of a stream, one with another header, and one with a large entry, which must not be
 // copied, have a context instead. It has the header, followed by the details of each entry. If
 // Commit is lowered, because the message is a part of an append, RejectHint has the leader's commit
-// index. An entry that was sent ahead is the only one of its message, has no data, and has its ticket
-// in the details.
+// index.
 //
 // MsgAppResp: To is the number of the stream, and Index is the end of the last append to which it
 // responds. Without a context, it reports the success of one append, with the same header as the
@@ -35,11 +34,10 @@ const (
 	appendGroup = 0
 )
 
-// The forms of the details of an entry.
+// The forms of the details of an entry. The number 2 is reserved.
 const (
 	commandDetails = 0 // A LogCommand without extensions: 8 bytes of nanoseconds since 1970.
 	fullDetails    = 1 // The type, the time and the extensions.
-	ticketDetails  = 2 // The type, the time and the ticket.
 )
 
 // The results in the context of a response.
@@ -115,20 +113,6 @@ func (e *appendEncoder) encode(stream uint64, request *raft.AppendEntriesRequest
 	return &e.message, false
 }
 
-// encodeTicket returns the message for an append whose only entry was sent ahead.
-func (e *appendEncoder) encodeTicket(stream uint64, request *raft.AppendEntriesRequest,
-	ticket uint64) *hawser.Message {
-	entry, empty := request.Entries[0], *request
-	empty.Entries = nil
-	m, _ := e.encode(stream, &empty)
-	e.putContext(nil)
-	e.memory = putNumbers(e.memory, ticketDetails, uint64(entry.Type))
-	e.memory = putNumbers(putTime(e.memory, entry.AppendedAt), ticket)
-	m.Context = e.memory
-	m.Entries = append(m.Entries, hawser.Entry{Term: entry.Term, Index: entry.Index})
-	return m
-}
-
 func (e *appendEncoder) putContext(entries []*raft.Log) {
 	e.memory = putNumbers(e.memory[:0], uint64(e.header.ProtocolVersion))
 	e.memory = putBytes(e.memory, e.header.ID, e.header.Addr, e.header.leader)
@@ -161,8 +145,7 @@ func putDetails(to []byte, entry *raft.Log) []byte {
 	return putBytes(putTime(to, entry.AppendedAt), entry.Extensions)
 }
 
-// readDetails returns the ticket of the entry, or 0 if it has none.
-func (r *reader) readDetails(entry *raft.Log) (ticket uint64) {
+func (r *reader) readDetails(entry *raft.Log) {
 	switch r.number() {
 	case commandDetails:
 		if field := r.take(8); field != nil {
@@ -172,22 +155,14 @@ func (r *reader) readDetails(entry *raft.Log) (ticket uint64) {
 		entry.Type = r.logType()
 		entry.AppendedAt = r.time()
 		entry.Extensions = r.bytes()
-	case ticketDetails:
-		entry.Type = r.logType()
-		entry.AppendedAt = r.time()
-		if ticket = r.number(); ticket == 0 {
-			r.fail(errMalformed)
-		}
 	default:
 		r.fail(errMalformed)
 	}
-	return ticket
 }
 
 // decodeAppend returns the header of a MsgApp, or nil if it has none, and its entries, which refer
-// to the memory of the message. If the ticket is not 0, there is one entry, which lacks its bytes.
-func decodeAppend(m *hawser.Message,
-) (header *appendHeader, entries []raft.Log, ticket uint64, err error) {
+// to the memory of the message.
+func decodeAppend(m *hawser.Message) (header *appendHeader, entries []raft.Log, err error) {
 	context := reader{rest: m.Context}
 	if len(m.Context) > 0 {
 		header = &appendHeader{}
@@ -203,19 +178,19 @@ func decodeAppend(m *hawser.Message,
 		entry.Term = received.Term
 		data := reader{rest: received.Data}
 		if header != nil {
-			ticket = context.readDetails(entry)
+			context.readDetails(entry)
 		} else {
-			ticket = data.readDetails(entry)
+			data.readDetails(entry)
 		}
-		if data.err != nil || (ticket != 0 && (len(entries) > 1 || len(received.Data) > 0)) {
-			return nil, nil, 0, errMalformed
+		if data.err != nil {
+			return nil, nil, errMalformed
 		}
 		entry.Data = data.take(uint64(len(data.rest)))
 	}
 	if context.err != nil || len(context.rest) > 0 {
-		return nil, nil, 0, errMalformed
+		return nil, nil, errMalformed
 	}
-	return header, entries, ticket, nil
+	return header, entries, nil
 }
 
 // outcome is the content of a MsgAppResp.

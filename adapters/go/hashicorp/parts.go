@@ -28,16 +28,6 @@ func sizeOfEntries(entries []*raft.Log) (bytes int) {
 // partBytes returns the size of a part with several entries. Half of a message is for the header.
 func (s *stream) partBytes() int { return min(s.node.PayloadBytesMax(s.peer, 0)/2, partBytesMax) }
 
-// needsContent returns true if a part is one entry that must be sent ahead of its message.
-func (s *stream) needsContent(part *raft.AppendEntriesRequest) bool {
-	if len(part.Entries) != 1 {
-		return false
-	}
-	//lint:ignore SA1019 Older versions of hashicorp/raft read this field.
-	header := appendHeader{part.RPCHeader, part.Leader}
-	return header.size()+sizeOfEntry(part.Entries[0]) > s.node.PayloadBytesMax(s.peer, 1)
-}
-
 // cutPart removes the first entries from rest, and returns them as an append of their own. They
 // have at most bytesMax bytes, or are a single entry.
 func cutPart(rest *raft.AppendEntriesRequest, bytesMax int,

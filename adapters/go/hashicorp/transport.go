@@ -1,10 +1,10 @@
 // Package hashicorp lets hashicorp/raft use Hawser. examples/three_servers is a complete program.
 //
 // Appends travel as Hawser's messages: pipeline.go and stream.go are the leader's side, inbox.go
-// is the follower's side, and messages.go has their format. large_entries.go sends the entries that
-// fit into no message. All other requests are calls (calls.go, snapshots.go). routes.go finds the
-// node behind an address. attach.go creates the Raft, members.go passes its configuration to Hawser,
-// elections.go implements the option fast_election, and reads.go and lease.go the read barriers.
+// is the follower's side, and messages.go has their format. All other requests are calls (calls.go,
+// snapshots.go). routes.go finds the node behind an address. attach.go creates the Raft, members.go
+// passes its configuration to Hawser, elections.go implements the option fast_election, and reads.go
+// and lease.go the read barriers.
 // connection.go and greeting.go know which server a node is, and transfer.go checks leadership transfers.
 // over.go, layer.go, probes.go, dial_order.go and admission.go use the program's connections. beside.go,
 // fallback*.go, cluster_mark.go, old_requests.go and stock_heartbeats.go use the stock transport.
@@ -33,9 +33,9 @@ import (
 // for a follower's Raft are joined, so that they need only one write to its log. A follower whose
 // memory_bytes_max is below 128 MiB gets a quarter of that instead of 32 MiB.
 //
-// An entry can have any size. The transfer of one above message_bytes_max continues after a lost
-// link, and the follower needs memory for two copies at its end. The appends that wait for a follower's
-// Raft take at most half of its memory_bytes_max and one more entry.
+// An entry can have up to 2 GiB less 1 MiB, unless either server has a lower message_bytes_max. The
+// append of a larger one fails at once, and Raft repeats it after a pause. The appends that wait for a
+// follower's Raft take at most half of its memory_bytes_max and one more entry.
 //
 // A snapshot continues after a lost link, and can have fewer bytes than its Size.
 //
@@ -46,9 +46,9 @@ type Transport struct {
 	// Timeout limits the wait for the response to a request. The default is 10 s. With New, a request
 	// to a server that is not connected fails after 1 s. A snapshot fails if it does not advance for twice
 	// the timeout. Its installation can take the timeout for each 256 KiB, and at least twice the
-	// timeout. An entry above message_bytes_max fails if it does not advance for the timeout, and
-	// storing it can take one more timeout for each 32 MiB. Without fast_election, Raft's Shutdown
-	// waits for a running request or snapshot, so these limits apply to it as well.
+	// timeout. An append can take one more timeout for each 32 MiB of a single entry. Without
+	// fast_election, Raft's Shutdown waits for a running request or snapshot, so these limits apply to
+	// it as well.
 	Timeout time.Duration
 	// ServerAddressProvider, if set, overrides the addresses of Raft's configuration. If it fails
 	// for a server, the address of the configuration is used.
@@ -71,8 +71,6 @@ type Transport struct {
 	inbox         inbox
 	heartbeats    heartbeats
 	snapshots     arrivingSnapshots
-	outgoing      outgoingEntries
-	arrived       arrivedEntries
 
 	flightBytes int // What this server announces as greeting.flightBytes.
 
@@ -126,7 +124,7 @@ var errClosed = &hawser.CallError{Status: hawser.Unavailable, Text: "the transpo
 // Compared with NewOver, the first request needs more round trips, and VerifyLeader is slower, because
 // each heartbeat passes from Hawser's event loop to a goroutine.
 //
-// The options merge_runs and message_entries_max have no effect here, and cause a warning.
+// The options flow_rules, merge_runs and message_entries_max have no effect here, and cause a warning.
 func New(address string, options hawser.Options) (*Transport, error) {
 	listensAtAddress := options.Listen == ""
 	options.Listen = cmp.Or(options.Listen, address)
@@ -168,8 +166,6 @@ func start(address string, options hawser.Options, layer *sharedLayer) (*Transpo
 	t.confirmations.init(t)
 	t.inbox.init(t)
 	t.heartbeats.init(t)
-	t.outgoing.init(t)
-	t.arrived.init(t)
 	if layer != nil {
 		layer.transport = t
 		t.admission = &admission{transport: t, early: map[uint64][]*hawser.Request{},
@@ -236,6 +232,7 @@ func withDefaults(options map[string]string) map[string]string {
 // removeUnusable removes the options that would stop the appends, and logs each one.
 func (t *Transport) removeUnusable(options map[string]string) {
 	for name, reason := range map[string]string{
+		"flow_rules":          "each append needs a response of its own",
 		"merge_runs":          "the transport joins appends itself",
 		"message_entries_max": "Raft's MaxAppendEntries limits the entries of an append",
 	} {
