@@ -30,8 +30,6 @@ import (
 
 const (
 	ignoredTerm = 1
-	// unnumbered is the number of a large write, which later ones can overtake.
-	unnumbered  = 0
 	firstNumber = 1
 )
 

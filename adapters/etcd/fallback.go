@@ -82,6 +82,6 @@ func (r httpReceiver) Process(ctx context.Context, m message) error {
 		now := time.Now()
 		from.peer.heardOverHTTP.Store(&now)
 	}
-	r.receiver.dispatch(from.peer, arrival{from: received.From, message: &received, isOverHTTP: true})
+	r.receiver.dispatch(arrival{from: received.From, message: &received, isOverHTTP: true})
 	return nil
 }

@@ -57,23 +57,21 @@ func (f *forwardedWrites) stepBound(m *hawser.Message, w boundWrite) error {
 	}
 	isProbe := len(w.data) == 0
 	isRefused := !isProbe && f.raft.isTransferring()
-	if w.number != unnumbered {
-		lost := lossNotice{term: w.term, sender: w.sender, first: firstNumber, end: w.number}
-		if expected, ok := f.expected[w.sender]; ok {
-			lost.first = expected
-		}
-		if w.number < lost.first {
-			return raft.ErrProposalDropped
-		}
-		if f.expected[w.sender] = w.number; !isProbe {
-			f.expected[w.sender]++
-		}
-		if isRefused {
-			lost.end++
-		}
-		if isProbe || lost.first < lost.end {
-			f.out.sendProposal(lost.message(m.To, m.From))
-		}
+	lost := lossNotice{term: w.term, sender: w.sender, first: firstNumber, end: w.number}
+	if expected, ok := f.expected[w.sender]; ok {
+		lost.first = expected
+	}
+	if w.number < lost.first {
+		return raft.ErrProposalDropped
+	}
+	if f.expected[w.sender] = w.number; !isProbe {
+		f.expected[w.sender]++
+	}
+	if isRefused {
+		lost.end++
+	}
+	if isProbe || lost.first < lost.end {
+		f.out.sendProposal(lost.message(m.To, m.From))
 	}
 	if isProbe || isRefused {
 		return nil

@@ -75,7 +75,7 @@ func (o *ownWrites) onNotice(n lossNotice) {
 		return
 	}
 	for _, w := range o.take(func(w *ownWrite) bool {
-		return w.term == n.term && w.number != unnumbered && n.first <= w.number && w.number < n.end
+		return w.term == n.term && w.number >= firstNumber && n.first <= w.number && w.number < n.end
 	}) {
 		o.repeat(w, writePause)
 	}

@@ -17,8 +17,6 @@ type (
 
 func termOf(status raft.Status) uint64 { return status.Term }
 
-func typeOf(m *message) raftpb.MessageType { return m.Type }
-
 func encodedBytes(m *message) int     { return m.Size() }
 func isSnapshot(m *message) bool      { return m.Type == raftpb.MsgSnap && snapshotOf(m) != nil }
 func snapshotIndex(m *message) uint64 { return snapshotOf(m).Metadata.Index }

@@ -19,8 +19,6 @@ type (
 
 func termOf(status raft.Status) uint64 { return status.GetTerm() }
 
-func typeOf(m *message) raftpb.MessageType { return (*m).GetType() }
-
 func encodedBytes(m *message) int     { return proto.Size(*m) }
 func snapshotIndex(m *message) uint64 { return (*m).GetSnapshot().GetMetadata().GetIndex() }
 

@@ -40,9 +40,8 @@ func newLocalNode(id, cluster types.ID, raft Raft, logger *zap.Logger) *localNod
 	return &localNode{id: id, cluster: cluster, raft: raft, warnings: newWarnings(logger), ctx: ctx, cancel: cancel}
 }
 
-// joiningEndpoints are those that a leader calls, which may have joined while this member was away. Only a
-// known member can forward a large proposal, because a leader knows its followers.
-var joiningEndpoints = []string{orderEndpoint, largeAppendEndpoint, installedEndpoint}
+// joiningEndpoints are those that a leader calls, which may have joined while this member was away.
+var joiningEndpoints = []string{installedEndpoint}
 
 // optionsOfEnvironment returns the options in the environment variable HAWSER_OPTIONS, which are
 // separated by spaces, such as "admin_address=127.0.0.1:7101".
@@ -72,6 +71,8 @@ func (n *localNode) open(tlsInfo transport.TLSInfo, snapshotter *snap.Snapshotte
 	}
 	// Raft accepts appends of any length, and a response confirms all entries up to its index.
 	options["merge_runs"] = "true"
+	// The node handles full queues and repeated probes, and cuts appends that exceed its limits.
+	options["flow_rules"] = "true"
 	if _, ok := chosen["snapshot_directory"]; !ok {
 		if n.directory, err = makeSnapshotDirectory(snapshotter); err != nil {
 			return fmt.Errorf("hawser: cannot make the directory for snapshots: %w", err)

@@ -11,6 +11,10 @@ import (
 	"hawser"
 )
 
+// heldMessageBytesMin is the size from which the node reads the entries of a message in place. A copy would
+// delay the heartbeats behind it, and Raft repeats a probe for each response to a heartbeat.
+const heldMessageBytesMin = 2 << 20
+
 // outbox has the messages that the node has not got yet. They refer to the data of Raft's entries,
 // which never changes. Any goroutine can use it.
 type outbox struct {
@@ -46,14 +50,30 @@ func (o *outbox) passTo(node *hawser.Node) (refused []refusedMessage) {
 	batch := o.waiting
 	o.waiting = o.spare
 	o.mu.Unlock()
+	begin := 0
+	for i := range batch {
+		if e := &batch[i]; e.Message.Size() >= heldMessageBytesMin {
+			refused = append(refused, sendCopies(node, batch[begin:i])...)
+			if err := node.SendHeld(e.Node, e.Group, &e.Message); err != nil {
+				refused = append(refused, refusedMessage{e.Message, err})
+			}
+			begin = i + 1
+		}
+	}
+	refused = append(refused, sendCopies(node, batch[begin:])...)
+	for i := range batch {
+		batch[i] = hawser.Envelope{}
+	}
+	o.spare = batch[:0]
+	return refused
+}
+
+// sendCopies gives a batch to a node, and returns the messages that it refuses.
+func sendCopies(node *hawser.Node, batch []hawser.Envelope) (refused []refusedMessage) {
 	for i, err := range node.SendBatch(batch) {
 		if err != nil {
 			refused = append(refused, refusedMessage{batch[i].Message, err})
 		}
 	}
-	for i := range batch {
-		batch[i] = hawser.Envelope{}
-	}
-	o.spare = batch[:0]
 	return refused
 }

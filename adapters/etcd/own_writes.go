@@ -17,8 +17,8 @@ package rafthttp
 // log has arrived as a snapshot.
 //
 // As with any etcd, the client waits for its timeout if one of these is lost: a change of the members, a
-// write that meets the very start of a transfer of the leadership that then fails, a write above
-// message_bytes_max whose connection fails, or a write whose report of loss is lost too.
+// write that meets the very start of a transfer of the leadership that then fails, or a write whose
+// report of loss is lost too.
 
 import (
 	"context"
@@ -62,7 +62,7 @@ type ownWrite struct {
 	term    uint64 // Of the leader that has got the write.
 	after   uint64 // An index that was applied before.
 	isBound bool
-	number  uint64
+	number  uint64 // 0 unless the write is bound, and forwarded to another member.
 }
 
 // ownWrites has the writes that are on their way. Any goroutine may use it.
@@ -180,11 +180,9 @@ func (o *ownWrites) begin(w ownWrite) (local *hawser.Message, changed <-chan str
 	}
 	m := proposalOf(self, o.leader, 0, w.data)
 	if w.isBound = o.leaderBinds; w.isBound {
-		m = boundWrite{o.term, o.sender, unnumbered, w.data}.message(self, o.leader)
-		if o.node.fits(m) {
-			w.number, m.Index = o.next, o.next
-			o.next++
-		}
+		w.number = o.next
+		o.next++
+		m = boundWrite{o.term, o.sender, w.number, w.data}.message(self, o.leader)
 	}
 	o.open = append(o.open, w)
 	o.out.sendProposal(m)

@@ -19,14 +19,11 @@ import (
 // peer is the state of another member. Its methods require peerTable.mu, unless they log a warning.
 type peer struct {
 	// Any goroutine can use these fields.
-	table              *peerTable
-	id                 types.ID
-	sent, received     prometheus.Counter // Bytes.
-	probe              openProbe
-	gap                appendGap
-	appends, proposals largeQueue
-	snapshot           atomic.Pointer[snapshotJob] // The last snapshot to the member over Hawser, or nil.
-	heardOverHTTP      atomic.Pointer[time.Time]   // When etcd's transport has last delivered a message.
+	table          *peerTable
+	id             types.ID
+	sent, received prometheus.Counter          // Bytes.
+	snapshot       atomic.Pointer[snapshotJob] // The last snapshot to the member over Hawser, or nil.
+	heardOverHTTP  atomic.Pointer[time.Time]   // When etcd's transport has last delivered a message.
 
 	// peerTable.mu guards these.
 	routes      []*route  // Empty for a member that has connected before etcd has added it.
@@ -67,13 +64,9 @@ func (p *peer) state() peerState {
 func (p *peer) setConnected(isConnected bool) {
 	if !isConnected {
 		p.activeSince = time.Time{}
-		// A transfer would wait for a minute, and its write could then replace a newer value of a client
-		// that has given up.
-		p.proposals.dropAll()
 	} else if p.activeSince.IsZero() {
 		p.activeSince = time.Now()
 	}
-	p.probe.end()
 	p.wake()
 	p.showFallback()
 	wake(p.table.reconfigured)

@@ -1,7 +1,6 @@
 package rafthttp
 
 import (
-	"context"
 	"time"
 
 	"go.etcd.io/etcd/pkg/types"
@@ -24,8 +23,6 @@ const (
 const (
 	groupOfAppends = iota
 	groupOfProposals
-	groupOfLarge  // Large messages from a member, from the start of their transfer.
-	groupOfUnsent // Messages in a largeQueue.
 )
 
 // arrival is a message from either transport, or a function that runs in order with the messages.
@@ -85,7 +82,6 @@ func (q *receiveQueue) run() {
 type receiver struct {
 	node                *localNode
 	peers               *peerTable
-	committed           commitBound
 	messages, proposals *receiveQueue
 	onNotice            func(lossNotice) // nil without fast_election
 }
@@ -98,27 +94,16 @@ func (r *receiver) onMessage(from uint64, received *hawser.Message) {
 	if sender.peer != nil {
 		sender.peer.received.Add(float64(received.Size()))
 	}
-	r.dispatch(sender.peer, arrival{from: from, message: received})
+	r.dispatch(arrival{from: from, message: received})
 }
 
-// dispatch handles an accepted message from a member, which can be nil.
-func (r *receiver) dispatch(p *peer, a arrival) {
-	if p != nil && a.message.Type == uint32(raftpb.MsgAppResp) {
-		p.probe.onResponse(a.message)
-		p.gap.onResponse(a.message)
-	}
+// dispatch handles an accepted message from a member.
+func (r *receiver) dispatch(a arrival) {
 	if notice, ok := noticeIn(a.message); ok && r.onNotice != nil {
 		r.onNotice(notice)
 		return
 	}
-	first, second := r.committed.split(a.message)
-	// etcd's transport merges nothing, so its appends only raise the bound.
-	if second == nil || a.isOverHTTP {
-		r.enqueue(a)
-		return
-	}
-	r.enqueue(arrival{from: a.from, message: first})
-	r.enqueue(arrival{from: a.from, message: second})
+	r.enqueue(a)
 }
 
 // enqueue passes a message to the goroutine that calls Raft. If its queue has used up its share of
@@ -127,18 +112,14 @@ func (r *receiver) enqueue(a arrival) {
 	hasRoom := true
 	switch raftpb.MessageType(a.message.Type) {
 	case raftpb.MsgApp:
-		a.charge, hasRoom = r.node.awaitCharge(r.node.ctx, a.from, groupOfAppends, a.message.Size())
+		a.charge, hasRoom = r.node.awaitCharge(a.from, groupOfAppends, a.message.Size())
 	case raftpb.MsgProp:
 		a.charge, hasRoom = r.node.Charge(a.from, groupOfProposals, a.message.Size())
 	}
-	if hasRoom {
-		r.enqueueCharged(a)
-	} else {
+	if !hasRoom {
 		a.drop()
+		return
 	}
-}
-
-func (r *receiver) enqueueCharged(a arrival) {
 	if a.message.Type != uint32(raftpb.MsgProp) {
 		r.messages.add(a)
 		return
@@ -150,11 +131,11 @@ func (r *receiver) enqueueCharged(a arrival) {
 	}
 }
 
-// awaitCharge is Charge, but waits for room. It returns false if ctx ends before that.
-func (n *localNode) awaitCharge(ctx context.Context, peer, group uint64, bytes int) (hawser.Charge, bool) {
+// awaitCharge is Charge, but waits for room. It returns false if the transport stops before that.
+func (n *localNode) awaitCharge(peer, group uint64, bytes int) (hawser.Charge, bool) {
 	for {
 		charge, hasRoom := n.Charge(peer, group, bytes)
-		if hasRoom || !sleepUnlessEnded(ctx, roomCheckInterval) {
+		if hasRoom || !sleepUnlessEnded(n.ctx, roomCheckInterval) {
 			return charge, hasRoom
 		}
 	}

@@ -11,15 +11,13 @@ import (
 	"hawser"
 )
 
-// sender chooses the way of each message: the outbox, a queue for large messages, or etcd's own
-// transport. Any goroutine can use it, but not with peerTable.mu. Raft gets the reports without a lock,
-// so that it can call the transport.
+// sender chooses the way of each message: the outbox, or etcd's own transport. Any goroutine can use it,
+// but not with peerTable.mu. Raft gets the reports without a lock, so that it can call the transport.
 type sender struct {
 	node   *localNode
 	peers  *peerTable
 	http   *httpTransport
 	stats  *stats.ServerStats
-	bound  *commitBound
 	outbox outbox
 	filled chan struct{} // Ends a wait of run.
 
@@ -28,20 +26,18 @@ type sender struct {
 
 func (s *sender) send(msgs []message) {
 	var overHTTP []message
-	var refused []uint64
 	for i := range msgs {
 		m := toHawser(&msgs[i])
 		if s.leadership.takeResponse(&m) {
 			continue
 		}
-		s.bound.onSend(&m)
 		s.peers.use(m.To, func(to peerState) {
 			switch {
 			case to.isCut:
 			case !to.usesHawser():
 				overHTTP = append(overHTTP, msgs[i])
-			case !s.offer(to, &m, &msgs[i]):
-				refused = append(refused, m.To)
+			default:
+				s.enqueue(to, &m, &msgs[i])
 			}
 		})
 	}
@@ -51,38 +47,15 @@ func (s *sender) send(msgs []message) {
 		wake(s.filled)
 	}
 	s.http.Send(overHTTP)
-	for _, id := range refused {
-		s.reportUnsent(id)
-	}
 }
 
-// offer queues and counts a message that takes Hawser. It returns false if the message is lost.
-func (s *sender) offer(to peerState, m *hawser.Message, original *message) bool {
-	p, isAppend := to.peer, m.Type == uint32(raftpb.MsgApp)
-	p.gap.trim(m)
-	if !p.probe.admit(m) {
-		return true
-	}
-	queue, result := &p.proposals, offerBypassed
-	if isAppend {
-		queue = &p.appends
-	}
-	if isAppend || m.Type == uint32(raftpb.MsgProp) {
-		result = queue.offer(s.node, m)
-	}
-	switch result {
-	case offerBypassed:
-		s.outbox.add(m)
-	case offerActivated:
-		s.node.spawn(func() { s.drainLarge(p, queue) })
-	case offerRepeated, offerRefused:
-		return result == offerRepeated
-	}
-	if isAppend && !to.isRemote {
+// enqueue queues and counts a message that takes Hawser.
+func (s *sender) enqueue(to peerState, m *hawser.Message, original *message) {
+	s.outbox.add(m)
+	if m.Type == uint32(raftpb.MsgApp) && !to.isRemote {
 		s.stats.SendAppendReq(encodedBytes(original))
 	}
-	p.sent.Add(float64(m.Size()))
-	return true
+	to.peer.sent.Add(float64(m.Size()))
 }
 
 // run flushes the outbox whenever it is filled, until the transport stops.
@@ -100,30 +73,15 @@ func (s *sender) run() {
 // flush returns when the node has got all messages that were in the outbox.
 func (s *sender) flush() {
 	for _, m := range s.outbox.passTo(s.node.Node) {
-		p := s.peers.state(m.To).peer
-		if p != nil && m.Type == uint32(raftpb.MsgApp) && errors.Is(m.reason, hawser.ErrQueueFull) {
-			sentFailures.WithLabelValues(p.id.String()).Inc()
-			p.gap.onRefused(&m.Message)
-			p.probe.end()
+		sentFailures.WithLabelValues(types.ID(m.To).String()).Inc()
+		// After a report, Raft would repeat the appends that are still in the queue. Without one, it goes
+		// back when the member rejects an append behind the gap, which the node sends without entries.
+		if m.Type == uint32(raftpb.MsgApp) && errors.Is(m.reason, hawser.ErrQueueFull) {
 			continue
 		}
-		s.reportUnsent(m.To)
+		s.node.raft.ReportUnreachable(m.To)
 		if m.Type == uint32(raftpb.MsgSnap) {
 			s.node.raft.ReportSnapshot(m.To, raft.SnapshotFailure)
 		}
 	}
-}
-
-// reportUnsent counts a message to a member that was not sent, and notifies Raft.
-func (s *sender) reportUnsent(id uint64) {
-	sentFailures.WithLabelValues(types.ID(id).String()).Inc()
-	s.reportUnreachable(id)
-}
-
-// reportUnreachable tells Raft that messages to a member were lost.
-func (s *sender) reportUnreachable(id uint64) {
-	if p := s.peers.state(id).peer; p != nil {
-		p.probe.end()
-	}
-	s.node.raft.ReportUnreachable(id)
 }

@@ -115,7 +115,8 @@ func (j *snapshotJob) run(ctx context.Context, m outgoingSnapshot, earlier *snap
 		snapshotSendSeconds.WithLabelValues(id).Observe(time.Since(begin).Seconds())
 	}
 	m.CloseWithError(err)
-	// Raft would take the result for that of the later snapshot, and replace that one as well.
+	// Raft would take the result for that of the later snapshot, and replace that one as well. ErrSuperseded
+	// is not enough: the later snapshot can take etcd's transport, or begin during the installation.
 	if !j.isReplaced.Load() {
 		j.node.reportSnapshot(j.to, err)
 	}

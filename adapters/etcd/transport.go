@@ -21,7 +21,6 @@ import (
 	"go.etcd.io/etcd/pkg/transport"
 	"go.etcd.io/etcd/pkg/types"
 	"go.etcd.io/etcd/raft"
-	"go.etcd.io/etcd/raft/raftpb"
 
 	"go.uber.org/zap"
 	"golang.org/x/time/rate"
@@ -66,7 +65,7 @@ func (t *Transport) Start() error {
 		LeaderStats: t.LeaderStats, ErrorC: t.ErrorC,
 	}
 	t.sender = &sender{node: t.node, peers: &t.peers, http: t.http, stats: t.ServerStats,
-		bound: &t.receiver.committed, filled: make(chan struct{}, 1)}
+		filled: make(chan struct{}, 1)}
 	if err := t.open(); err != nil {
 		t.node.release()
 		return err
@@ -143,7 +142,7 @@ func (t *Transport) handler() hawser.Handler {
 		},
 		SnapshotEnvelope: installer.onSnapshot,
 		SnapshotEnded:    func(node, _ uint64, err error) { t.node.reportSnapshot(node, err) },
-		Unreachable:      func(node, _ uint64) { t.sender.reportUnreachable(node) },
+		Unreachable:      func(node, _ uint64) { t.node.raft.ReportUnreachable(node) },
 		Connected:        t.onConnected,
 		Closed:           t.onClosed,
 		LeaderLost:       func(loss hawser.LeaderLoss) { t.voter.onLeaderLost(loss) },
@@ -152,14 +151,7 @@ func (t *Transport) handler() hawser.Handler {
 		Evidence: func(node uint64, evidence hawser.Evidence, _ uint64) {
 			t.peers.setLost(node, evidence != hawser.EvidenceHeard)
 		},
-		Endpoints: map[string]func(*hawser.Request){
-			installedEndpoint: installer.onInstalledCall,
-			orderEndpoint:     func(r *hawser.Request) { r.Respond(nil) },
-		},
-		ContentEndpoints: map[string]func(*hawser.Request){
-			largeAppendEndpoint:   t.receiver.largeEndpoint(raftpb.MsgApp),
-			largeProposalEndpoint: t.receiver.largeEndpoint(raftpb.MsgProp),
-		},
+		Endpoints: map[string]func(*hawser.Request){installedEndpoint: installer.onInstalledCall},
 	}
 }
 
@@ -205,7 +197,7 @@ func (t *Transport) Handler() http.Handler {
 }
 
 // Send sends messages to the members in their To fields. The bytes that they refer to must not change
-// afterwards, because another goroutine copies them.
+// afterwards, because the node reads them later.
 func (t *Transport) Send(msgs []message) { t.sender.send(msgs) }
 
 // SendSnapshot sends a snapshot of any size. Other messages overtake it. It ends an earlier snapshot to the member.

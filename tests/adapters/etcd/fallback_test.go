@@ -113,7 +113,7 @@ func TestFastElectionsPauseWhileVoterIsOfficial(t *testing.T) {
 
 func TestOfficialLearnerIsLeftOut(t *testing.T) {
 	a := startMember(t, 1, loopbackHost)
-	a.AddPeer(2, []string{serve(t, http.StatusNotFound, "")})
+	a.AddPeer(2, []string{serve(t, 2, http.StatusNotFound, "")})
 	waitUntil(t, "only the voter is left", func() bool {
 		rest := a.peers.withHawser([]hawser.Member{{Node: 1, Votes: true}, {Node: 2}})
 		return len(rest) == 1 && rest[0].Votes
@@ -375,20 +375,6 @@ type refusingRaft struct{ *fakeRaft }
 
 func (refusingRaft) Process(context.Context, raftpb.Message) error {
 	return errors.New(http.StatusText(http.StatusForbidden))
-}
-
-// The follower would send only the rejection of the second half, which the leader ignores.
-func TestAppendFromEtcdsTransportStaysWholeAndRaisesTheBound(t *testing.T) {
-	b := startMember(t, 2, loopbackHost)
-	for _, probe := range []raftpb.Message{appendOf(12, 14, 14), appendOf(11, 16, 15)} {
-		check(t, b.http.Raft.Process(b.node.ctx, probe))
-		b.expect(t, probe)
-	}
-	run := appendOf(11, 17, 15)
-	received := toHawser(&run)
-	b.receiver.onMessage(1, &received)
-	b.expect(t, appendOf(11, 15, 15))
-	b.expect(t, appendOf(15, 17, 15))
 }
 
 func TestSnapshotOverOwnPortEndsWhenPeerPortFails(t *testing.T) {

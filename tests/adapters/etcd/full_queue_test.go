@@ -61,72 +61,64 @@ func (r *steppedRaft) turn(t *testing.T) {
 	}
 }
 
+// steppedPair is a leader and its only follower.
+type steppedPair struct{ leader, follower *steppedRaft }
+
+func startSteppedPair(t *testing.T) steppedPair {
+	p := steppedPair{startSteppedRaft(t, newMember(t, 1, loopbackHost)),
+		startSteppedRaft(t, newMember(t, 2, loopbackHost))}
+	connect(t, p.leader.member, p.follower.member)
+	check(t, p.leader.Campaign())
+	p.awaitCommit(t, 2)
+	return p
+}
+
+func (p steppedPair) awaitCommit(t *testing.T, index uint64) {
+	deadline := time.Now().Add(3 * patience)
+	for p.leader.Status().Commit < index {
+		if time.Now().After(deadline) {
+			t.Fatalf("the commit index stays at %d", p.leader.Status().Commit)
+		}
+		if time.Since(p.leader.heard) > 100*time.Millisecond {
+			p.leader.heard = time.Now()
+			p.leader.Tick()
+		}
+		p.leader.turn(t)
+		p.follower.turn(t)
+	}
+}
+
+// The node of the leader takes these entries for delivered, and Raft's later probes repeat them.
+func TestEntriesThatFollowerHasDroppedTravelAgain(t *testing.T) {
+	p := startSteppedPair(t)
+	for index := uint64(3); index <= 4; index++ {
+		if index == 4 {
+			p.leader.ReportUnreachable(2) // The append is a probe.
+		}
+		check(t, p.leader.Propose([]byte("dropped")))
+		p.leader.turn(t)
+		waitUntil(t, "the entry arrives", func() bool {
+			return len(p.follower.member.raft.received) > 0 && len((<-p.follower.member.raft.received).Entries) > 0
+		})
+		p.awaitCommit(t, index)
+	}
+}
+
 func TestFullQueueDoesNotMakeRaftRepeatQueuedEntries(t *testing.T) {
 	const count = 300
 	t.Setenv("HAWSER_OPTIONS", lowMemoryOption)
-	leader := startSteppedRaft(t, newMember(t, 1, loopbackHost))
-	follower := startSteppedRaft(t, newMember(t, 2, loopbackHost))
-	connect(t, leader.member, follower.member)
-	awaitCommit := func(index uint64) {
-		deadline := time.Now().Add(3 * patience)
-		for leader.Status().Commit < index {
-			if time.Now().After(deadline) {
-				t.Fatalf("the commit index stays at %d", leader.Status().Commit)
-			}
-			if time.Since(leader.heard) > 100*time.Millisecond {
-				leader.heard = time.Now()
-				leader.Tick()
-			}
-			leader.turn(t)
-			follower.turn(t)
-		}
-	}
-	check(t, leader.Campaign())
-	awaitCommit(2)
+	p := startSteppedPair(t)
 	const refusals = "peer_sent_failures_total"
 	before, data := samples(t, refusals, "2"), make([]byte, 256<<10)
 	for i := 0; i < count; i++ {
-		check(t, leader.Propose(data))
+		check(t, p.leader.Propose(data))
 	}
-	awaitCommit(2 + count)
+	p.awaitCommit(t, 2+count)
 	if samples(t, refusals, "2") == before {
 		t.Error("the queue has refused nothing")
 	}
 	// A heartbeat can repeat a probe.
-	if follower.repeated > count/10 {
-		t.Errorf("%d of %d entries arrive again", follower.repeated, count)
-	}
-}
-
-func TestAppendsBehindGapHaveNoEntriesUntilItCloses(t *testing.T) {
-	laterTerm := appendOf(12, 13, 0)
-	laterTerm.Term++
-	for name, step := range map[string]func(a, b *member){
-		"repetition": func(a, b *member) {
-			a.Send([]raftpb.Message{appendOf(10, 11, 0)})
-			b.expect(t, appendOf(10, 11, 0))
-		},
-		"later term": func(a, b *member) {
-			a.Send([]raftpb.Message{laterTerm})
-			b.expect(t, laterTerm)
-		},
-		"snapshot": func(a, b *member) {
-			response := raftpb.Message{Type: raftpb.MsgAppResp, From: 2, To: 1, Term: 2, Index: 11}
-			b.Send([]raftpb.Message{response})
-			a.expect(t, response)
-		},
-	} {
-		t.Log(name)
-		a, b := startPairWith(t, "", "")
-		for _, index := range []uint64{10, 11} {
-			original := appendOf(index, index+1, 0)
-			refused := toHawser(&original)
-			a.sender.peers.state(2).peer.gap.onRefused(&refused)
-		}
-		a.Send([]raftpb.Message{appendOf(11, 12, 0)})
-		b.expect(t, appendOf(11, 11, 0))
-		step(a, b)
-		a.Send([]raftpb.Message{appendOf(20, 21, 0)})
-		b.expect(t, appendOf(20, 21, 0))
+	if p.follower.repeated > count/10 {
+		t.Errorf("%d of %d entries arrive again", p.follower.repeated, count)
 	}
 }

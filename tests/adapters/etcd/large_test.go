@@ -1,23 +1,17 @@
 package rafthttp
 
-// Messages above message_bytes_max, and the option memory_bytes_max.
+// Large messages, and the options message_bytes_max and memory_bytes_max.
 
 import (
 	"bytes"
-	"context"
-	"encoding/binary"
-	"errors"
-	"io"
 	"math/rand"
 	"reflect"
+	"runtime"
 	"testing"
-	"testing/iotest"
 	"time"
 
 	"go.etcd.io/etcd/raft"
 	"go.etcd.io/etcd/raft/raftpb"
-
-	"hawser"
 )
 
 const (
@@ -67,157 +61,56 @@ func (m *member) expect(t *testing.T, messages ...raftpb.Message) {
 	}
 }
 
-func TestMessagesAboveLimitOfEitherMemberArriveUnchangedAndInOrder(t *testing.T) {
-	const limits = lowLimitOption + " message_entries_max=4"
-	for _, options := range [][2]string{{limits, ""}, {"", limits}} {
+func TestLargeMessagesArriveUnchangedAndInOrder(t *testing.T) {
+	a, b := startPairWith(t, lowMemoryOption, lowMemoryOption)
+	appends := []raftpb.Message{appendWith(1, 10), appendWith(2, heldMessageBytesMin), appendWith(3, 10),
+		appendWith(4, 10, heldMessageBytesMin/2, 0, heldMessageBytesMin/2), appendWith(8)}
+	appends[3].Entries[2].Type = raftpb.EntryConfChange
+	for _, messages := range [][]raftpb.Message{appends, {appendWith(8, lowMemory)}, {proposalWith(lowMemory)}} {
+		a.Send(messages)
+		b.expect(t, messages...)
+	}
+}
+
+func TestRepeatedLargeProbeIsNeitherCopiedNorSentAgain(t *testing.T) {
+	a, b := startPairWith(t, "", "")
+	probe := appendWith(1, 4*heldMessageBytesMin)
+	a.Send([]raftpb.Message{probe})
+	b.expect(t, probe)
+	runtime.GC() // Two collections empty the pools of buffers.
+	runtime.GC()
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	a.Send([]raftpb.Message{probe})
+	b.expect(t, appendWith(1))
+	if runtime.ReadMemStats(&after); after.TotalAlloc-before.TotalAlloc > heldMessageBytesMin {
+		t.Errorf("%d bytes were allocated", after.TotalAlloc-before.TotalAlloc)
+	}
+}
+
+func TestAppendAboveLimitOfEitherMemberIsCutAndEntryAboveItIsRefused(t *testing.T) {
+	for _, options := range [][2]string{{lowLimitOption, ""}, {"", lowLimitOption}} {
 		a, b := startPairWith(t, options[0], options[1])
-		appends := []raftpb.Message{appendWith(1, 10), appendWith(2, 2*lowLimit), appendWith(3, 10),
-			appendWith(4, lowLimit/2, 0, lowLimit/2), appendWith(7, 1, 1, 1, 1, 1), appendWith(12),
-			appendWith(12, 3<<20)}
-		appends[3].Entries[1].Type = raftpb.EntryConfChange
-		largest := a.node.PayloadBytesMax(2, 1)
-		for i := 0; i < 16; i++ {
-			appends = append(appends, appendWith(uint64(13+i), largest-8+i))
-		}
-		a.Send(appends)
-		b.expect(t, appends...)
-		a.Send([]raftpb.Message{proposalWith(2 * lowLimit)})
-		b.expect(t, proposalWith(2*lowLimit))
+		a.Send([]raftpb.Message{appendWith(1, lowLimit/2, lowLimit/2, lowLimit/2)})
+		expectEntriesUpTo(t, b, 4)
+		const refusals = "peer_sent_failures_total"
+		before := samples(t, refusals, "2")
+		a.Send([]raftpb.Message{appendWith(4, lowLimit), proposalWith(heldMessageBytesMin), proposalWith(10)})
+		b.expect(t, proposalWith(10))
+		waitUntil(t, "both refusals are counted", func() bool { return samples(t, refusals, "2") == before+2 })
+		a.expectWarning(t, "message_bytes_max")
 	}
 }
 
-func TestRepeatedLargeAppendIsSentOnceWhileOtherMessagesPass(t *testing.T) {
-	a, b := startPairWith(t, lowLimitOption+" content_bytes_per_s_max=1000000", "")
-	large, marker := appendWith(1, 2<<20), appendWith(2, 10)
-	others := []raftpb.Message{{Type: raftpb.MsgHeartbeat, From: 1, To: 2, Term: 2}, proposalWith(10)}
-	a.Send([]raftpb.Message{large})
-	for _, other := range others {
-		a.sender.reportUnreachable(2) // Ends the open probe.
-		a.Send([]raftpb.Message{large, other})
-	}
-	a.Send([]raftpb.Message{marker})
-	for range others {
-		if m := <-b.raft.received; m.Type == raftpb.MsgApp {
-			t.Fatal("a message has waited for the large append")
-		}
-	}
-	b.expect(t, large, marker)
-}
-
-func TestPatienceForProbeBeginsWhenItHasArrived(t *testing.T) {
-	var probe openProbe
-	sent := appendWith(1, probeBytesMin)
-	m := toHawser(&sent)
-	probe.admit(&m)
-	probe.sent = probe.sent.Add(-probePatience)
-	if probe.onDelivered(&m); probe.admit(&m) {
-		t.Error("the probe is repeated")
-	}
-}
-
-func (q *largeQueue) awaitTransfer(t *testing.T) {
-	waitUntil(t, "the transfer begins", func() bool {
-		q.mu.Lock()
-		defer q.mu.Unlock()
-		return q.cancel != nil
-	})
-}
-
-func TestAppendOfLaterTermEndsLargeOne(t *testing.T) {
-	a, b := startPairWith(t, lowLimitOption+" content_bytes_per_s_max=100000", "")
-	a.Send([]raftpb.Message{appendWith(1, 16<<20), appendWith(2, 10)})
-	a.peers.state(2).peer.appends.awaitTransfer(t)
-	later := appendWith(1, 10)
-	later.Term++
-	a.Send([]raftpb.Message{later})
-	b.expect(t, later)
-}
-
-// A proposal that arrives after its client has given up could replace a newer value.
-func TestLargeProposalDoesNotWaitForConnection(t *testing.T) {
-	t.Setenv("HAWSER_OPTIONS", lowLimitOption)
-	a, b := startMember(t, 1, loopbackHost), newMember(t, 2, loopbackHost)
-	b.isClosed.Store(true)
-	b.start(t)
-	a.AddPeer(2, b.urls)
-	before := samples(t, "peer_sent_failures_total", "2")
-	a.Send([]raftpb.Message{proposalWith(3 * lowLimit)})
-	waitUntil(t, "the proposal fails", func() bool {
-		return samples(t, "peer_sent_failures_total", "2") > before
-	})
-	b.isClosed.Store(false)
-	connect(t, a, b)
-	a.Send([]raftpb.Message{proposalWith(2 * lowLimit)})
-	b.expect(t, proposalWith(2*lowLimit))
-}
-
-func TestLostConnectionEndsLargeProposals(t *testing.T) {
-	a, b := startPairWith(t, lowLimitOption+" content_bytes_per_s_max=1000000", "")
-	a.Send([]raftpb.Message{proposalWith(32 << 20), proposalWith(3 * lowLimit)})
-	a.peers.state(2).peer.proposals.awaitTransfer(t)
-	a.peers.setConnected(2, false)
-	a.peers.setConnected(2, true)
-	a.Send([]raftpb.Message{proposalWith(2 * lowLimit)})
-	b.expect(t, proposalWith(2*lowLimit))
-}
-
-func TestRaftGetsNoIncompleteOrMalformedLargeMessage(t *testing.T) {
-	a, b := startPair(t, loopbackHost)
-	contentOf := func(sent raftpb.Message) []byte {
-		m := toHawser(&sent)
-		content, _, err := encodeLarge(&m)
-		check(t, err)
-		return bytes.Join(content, nil)
-	}
-	valid := contentOf(appendWith(1, 100))
-	call := func(size int, content io.Reader) error {
-		_, err := a.node.CallWithContent(context.Background(), 2, largeAppendEndpoint,
-			binary.BigEndian.AppendUint64(nil, uint64(size)), content, hawser.ContentTimeouts{})
-		return err
-	}
-	exactly := func(content []byte) error { return call(len(content), bytes.NewReader(content)) }
-	for name, err := range map[string]error{
-		"huge size":  call(1<<50, bytes.NewReader(valid)),
-		"small size": call(len(valid)-1, bytes.NewReader(valid)),
-		"no end": call(len(valid),
-			io.MultiReader(bytes.NewReader(valid), iotest.ErrReader(errors.New("failed")))),
-		"cut entry":  exactly(valid[:len(valid)-1]),
-		"more bytes": exactly(append(valid[:len(valid):len(valid)], 0)),
-		"other type": exactly(contentOf(proposalWith(10))),
-		"nothing":    exactly(nil),
-	} {
-		if err == nil {
-			t.Errorf("%s: the content is accepted", name)
-		}
-	}
-	b.CutPeer(1)
-	if exactly(valid) == nil {
-		t.Error("the content of a member that is cut off is accepted")
-	}
-	b.MendPeer(1)
-	marker := appendWith(50, 1)
-	check(t, exactly(contentOf(marker)))
-	b.expect(t, marker)
-}
-
-func TestUnknownMemberCanLeadButCannotForwardLargeProposal(t *testing.T) {
-	t.Setenv("HAWSER_OPTIONS", lowLimitOption)
+func TestUnknownMemberCanLead(t *testing.T) {
 	a, b := startMember(t, 1, loopbackHost), startMember(t, 2, loopbackHost)
 	a.AddPeer(2, b.urls)
 	waitUntil(t, "there is a link", func() bool { return a.hasLinkTo(2) })
-	large := appendWith(1, 2*lowLimit)
-	a.Send([]raftpb.Message{large})
-	b.expect(t, large)
+	sent := appendWith(1, 10)
+	a.Send([]raftpb.Message{sent})
+	b.expect(t, sent)
 	a.sendSmallSnapshot(1)
 	a.expectReport(t, raft.SnapshotFinish)
-
-	proposal := proposalWith(2 * lowLimit)
-	converted := toHawser(&proposal)
-	var failed *hawser.CallError
-	err := a.node.sendLarge(a.node.ctx, &converted)
-	if !errors.As(err, &failed) || failed.Status != hawser.PermissionDenied {
-		t.Errorf("the proposal ends with %v", err)
-	}
 }
 
 // startStalled returns a member with little memory, whose Raft takes a message only when it is read.
@@ -261,7 +154,7 @@ func TestProposalsForStalledRaftTakeThirdOfMemory(t *testing.T) {
 
 func TestSmallProposalsPassWhileLargeAppendTakesAllMemory(t *testing.T) {
 	b := startStalled(t)
-	if _, hasRoom := b.node.Charge(1, groupOfLarge, lowMemory); !hasRoom {
+	if _, hasRoom := b.node.Charge(1, groupOfAppends, lowMemory); !hasRoom {
 		t.Fatal("the large append is refused")
 	}
 	const count = 100
@@ -290,20 +183,5 @@ func TestAppendsForStalledRaftWaitAtThirdOfMemory(t *testing.T) {
 			t.Fatalf("%d appends of 1 MiB wait", waiting)
 		}
 		b.expect(t, sent)
-	}
-}
-
-func TestAppendsBehindLargeOneTakeThirdOfMemory(t *testing.T) {
-	t.Setenv("HAWSER_OPTIONS", lowMemoryOption+" "+lowLimitOption)
-	a, sent := startMember(t, 1, loopbackHost), appendWith(1, 1<<20)
-	var q largeQueue
-	m := toHawser(&sent)
-	for ; m.Index < 100 && q.offer(a.node, &m) != offerRefused; m.Index++ {
-	}
-	if len(q.waiting) != messagesInShare {
-		t.Errorf("%d appends of 1 MiB wait", len(q.waiting))
-	}
-	if q.advance(context.Background(), true); !a.hasFreeShare(2, groupOfUnsent) {
-		t.Error("memory stays in use after a failure")
 	}
 }

@@ -205,9 +205,10 @@ func TestSilentURLDelaysNeitherOtherURLsNorStop(t *testing.T) {
 	}
 }
 
-// serve returns the URL of a server that responds to all requests with a status and a body.
-func serve(t *testing.T, status int, body string) string {
+// serve returns the URL of a member that responds to all requests with a status and a body.
+func serve(t *testing.T, id types.ID, status int, body string) string {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set(memberHeader, id.String())
 		w.WriteHeader(status)
 		io.WriteString(w, body)
 	}))
@@ -265,29 +266,27 @@ func TestEachReasonForUnreachedMemberIsLogged(t *testing.T) {
 	unknownCA := httptest.NewTLSServer(nil)
 	defer unknownCA.Close()
 	a := startMember(t, 1, "127.0.0.1")
-	reasons := map[string]string{
-		"cluster ID mismatch":          other.start(t).urls[0],
-		"x509":                         unknownCA.URL,
-		"no such host":                 "http://not..valid:2380", // Go asks no server for this name.
-		"connect: connection refused":  fmt.Sprint("http://127.0.0.1:", reservedPort(t)),
-		"instead of a port":            serve(t, http.StatusOK, "<html>"),
-		"cannot connect to the Hawser": serve(t, http.StatusOK, fmt.Sprintln(reservedPort(t))),
-		"member ID mismatch":           startMember(t, 2, "127.0.0.1").urls[0],
+	members := map[types.ID]struct{ reason, url string }{
+		11: {"cluster ID mismatch", other.start(t).urls[0]},
+		12: {"x509", unknownCA.URL},
+		13: {"no such host", "http://not..valid:2380"}, // Go asks no server for this name.
+		14: {"connect: connection refused", fmt.Sprint("http://127.0.0.1:", reservedPort(t))},
+		15: {"<html>", serve(t, 15, http.StatusOK, "<html>")},
+		16: {"cannot connect to the Hawser", serve(t, 16, http.StatusOK, fmt.Sprintln(reservedPort(t)))},
+		17: {"member ID mismatch", startMember(t, 2, "127.0.0.1").urls[0]},
 	}
-	id := types.ID(10)
-	for _, u := range reasons {
-		id++
-		a.AddPeer(id, []string{u})
+	for id, member := range members {
+		a.AddPeer(id, []string{member.url})
 	}
-	for reason := range reasons {
-		a.expectWarning(t, reason)
+	for _, member := range members {
+		a.expectWarning(t, member.reason)
 	}
 	other.expectWarning(t, "cluster ID mismatch")
 }
 
 func TestTextOfRefusalIsLoggedWithoutControlCharacters(t *testing.T) {
 	a := startMember(t, 1, loopbackHost)
-	a.AddPeer(2, []string{serve(t, http.StatusForbidden, "no\n\x1b[2J\u009b")})
+	a.AddPeer(2, []string{serve(t, 2, http.StatusForbidden, "no\n\x1b[2J\u009b")})
 	a.expectWarning(t, `status 403: "no\n\x1b[2J\u009b"`)
 }
 
@@ -295,7 +294,7 @@ func TestMessageOfAnotherGroupDoesNotReachRaft(t *testing.T) {
 	a, b := startPair(t, loopbackHost)
 	foreign, own := appendWith(1, 1), appendWith(5, 1)
 	check(t, a.node.SendEnvelope(&hawser.Envelope{Node: 2, Group: 1, Message: toHawser(&foreign)}))
-	_, err := a.node.Call(a.node.ctx, 2, orderEndpoint, nil)
+	_, err := a.node.Call(a.node.ctx, 2, installedEndpoint, make([]byte, 8)) // Waits behind the append.
 	check(t, err)
 	a.Send([]raftpb.Message{own})
 	b.expect(t, own)

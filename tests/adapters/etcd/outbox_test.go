@@ -80,15 +80,6 @@ func TestRefusedMessageIsReportedToRaftThatCallsBack(t *testing.T) {
 	}
 }
 
-func TestLargeAppendDoesNotOvertakeOutbox(t *testing.T) {
-	t.Setenv("HAWSER_OPTIONS", "message_bytes_max=65536")
-	a, b := startPair(t, "127.0.0.1")
-	m := toHawser(&appendAfter(1, 10)[0])
-	a.sender.outbox.add(&m) // Wakes no goroutine.
-	a.Send(appendAfter(2, 100000))
-	expectEntriesUpTo(t, b, 3)
-}
-
 func TestOutboxIsFlushedBeforeConnectionIsClosed(t *testing.T) {
 	for name, step := range map[string]func(*member){
 		"Stop":           func(a *member) { a.Stop() },

@@ -101,31 +101,34 @@ func TestSnapshotIsInstalledOnlyWithItsSize(t *testing.T) {
 
 func TestConsecutiveAppendsReachRaftAsOne(t *testing.T) {
 	a, b := startPair(t, "127.0.0.1")
-	var appends []raftpb.Message
-	for index := uint64(0); index < 3; index++ {
-		appends = append(appends, raftpb.Message{Type: raftpb.MsgApp, From: 1, To: 2, Term: 1,
-			LogTerm: 1, Index: index, Commit: index, Entries: []raftpb.Entry{{Term: 1, Index: index + 1}}})
-	}
+	first := uint64(0)
 	// Only the appends of one frame are merged, and a frame can end between them.
 	waitUntil(t, "Raft gets one append with all entries", func() bool {
+		var appends []raftpb.Message
+		for index := first; index < first+3; index++ {
+			appends = append(appends, appendOf(index, index+1, index))
+		}
 		a.Send(appends)
 		var m raftpb.Message
 		for entries := 0; entries < len(appends); entries += len(m.Entries) {
 			m = <-b.raft.received
 		}
-		return m.Index == 0 && m.Commit == 2 && len(m.Entries) == len(appends)
+		first += 3
+		return m.Commit == first-1 && len(m.Entries) == len(appends)
 	})
 }
 
 func TestEntriesOfAllSizesAreCopiedWhenTheyLeaveOutbox(t *testing.T) {
 	a, b := startPair(t, "127.0.0.1")
+	index := uint64(0)
 	for bits := 0; bits <= 18; bits++ {
 		var expected [][]byte
 		buffer := make([]byte, 1<<bits+16)
 		for size := len(buffer); size > 0 && len(expected) < 32; size-- {
 			rand.Read(buffer)
 			expected = append(expected, append([]byte(nil), buffer[:size]...))
-			m := appendOf(uint64(len(expected)), uint64(len(expected)+1), 0)
+			m := appendOf(index, index+1, 0)
+			index++
 			m.Entries[0].Data = buffer[:size]
 			a.Send([]raftpb.Message{m})
 			a.sender.flush()
@@ -164,66 +167,28 @@ func TestRaftAcceptsRunThatBeginsBelowItsCommitIndex(t *testing.T) {
 		follower, err := raft.NewRawNode(&raft.Config{ID: 2, ElectionTick: 10, HeartbeatTick: 1,
 			Storage: storage, MaxSizePerMsg: 1 << 20, MaxInflightMsgs: 8})
 		check(t, err)
-		b := startMember(t, 2, "127.0.0.1")
-		// The run has what the leader has sent again, and two new entries.
-		for _, m := range append(earlier, appendOf(11, 16, 14)) {
-			received := toHawser(&m)
-			b.receiver.onMessage(1, &received)
-		}
-		vote := toHawser(&raftpb.Message{Type: raftpb.MsgVote}) // Marks the end.
-		b.receiver.onMessage(1, &vote)
-		for m := <-b.raft.received; m.Type != raftpb.MsgVote; m = <-b.raft.received {
+		// Without the rules, the sender repeats entries as it does after a loss.
+		t.Setenv("HAWSER_OPTIONS", "flow_rules=false")
+		a := startMember(t, 1, loopbackHost)
+		t.Setenv("HAWSER_OPTIONS", "")
+		a, b := connect(t, a, startMember(t, 2, loopbackHost))
+		for _, m := range earlier {
+			a.Send([]raftpb.Message{m})
+			b.expect(t, m)
 			check(t, follower.Step(m))
+		}
+		// The run has what the leader has sent again, and two new entries.
+		a.Send([]raftpb.Message{appendOf(11, 14, 14), appendOf(14, 16, 14)})
+		for end := uint64(0); end < 16; {
+			waitUntil(t, "an append arrives", func() bool { return len(b.raft.received) > 0 })
+			m := <-b.raft.received
+			check(t, follower.Step(m))
+			end = m.Index + uint64(len(m.Entries))
 		}
 		if stored := follower.Ready().Entries; len(stored) != 6 {
 			t.Errorf("%s: the follower has the entries %v", name, stored)
 		}
 	}
-}
-
-func TestProbesStayWholeUntilOneIsAccepted(t *testing.T) {
-	b := startMember(t, 2, "127.0.0.1")
-	for _, step := range []struct {
-		append  raftpb.Message
-		entries int // Of the first message that Raft gets.
-		rejects bool
-	}{
-		{appendOf(10, 20, 15), 10, true},
-		{appendOf(9, 20, 15), 11, true},
-		{appendOf(8, 20, 15), 12, false},
-		{appendOf(8, 25, 15), 7, false},
-	} {
-		received := toHawser(&step.append)
-		b.receiver.onMessage(1, &received)
-		if m := <-b.raft.received; len(m.Entries) != step.entries {
-			t.Fatalf("Raft gets %d entries after %d instead of %d", len(m.Entries), m.Index, step.entries)
-		}
-		b.Send([]raftpb.Message{{Type: raftpb.MsgAppResp, From: 2, To: 1, Reject: step.rejects}})
-	}
-}
-
-func TestLargeAppendIsNotRepeatedBeforeItsResponse(t *testing.T) {
-	a, b := startPair(t, "127.0.0.1")
-	probe, marker := appendOf(5, 6, 0), appendOf(100, 101, 0)
-	probe.Entries[0].Data = make([]byte, probeBytesMin)
-	expect := func(at *member, index uint64) {
-		t.Helper()
-		select {
-		case m := <-at.raft.received:
-			if m.Index != index {
-				t.Fatalf("Raft gets the index %d instead of %d", m.Index, index)
-			}
-		case <-time.After(patience):
-			t.Fatalf("Raft does not get the index %d", index)
-		}
-	}
-	a.Send([]raftpb.Message{probe, probe, marker})
-	expect(b, probe.Index)
-	expect(b, marker.Index)
-	b.Send([]raftpb.Message{{Type: raftpb.MsgAppResp, From: 2, To: 1, Index: 5, Reject: true}})
-	expect(a, probe.Index)
-	a.Send([]raftpb.Message{probe, marker})
-	expect(b, probe.Index)
 }
 
 func TestMembersWithIPv6URLsConnect(t *testing.T) { startPair(t, "::1") }

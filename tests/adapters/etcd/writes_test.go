@@ -30,14 +30,11 @@ type writeScene struct {
 }
 
 // newWriteScene returns a member that follows oldLeader, and that stores and applies its entries.
-func newWriteScene(t *testing.T) *writeScene { return newWriteSceneWith(t, "") }
-
-// newWriteSceneWith is newWriteScene with options for the other members.
-func newWriteSceneWith(t *testing.T, options string) *writeScene {
+func newWriteScene(t *testing.T) *writeScene {
 	s := &writeScene{member: startFollower(t), t: t, others: make(map[uint64]*member)}
 	s.server = s.Raft.(*smallServer)
 	s.settled()
-	t.Setenv("HAWSER_OPTIONS", options)
+	t.Setenv("HAWSER_OPTIONS", "") // The other members lack fast_election.
 	for _, id := range []uint64{oldLeader, otherVoter} {
 		s.others[id] = newMember(t, types.ID(id), loopbackHost)
 		s.others[id].raft.received = make(chan raftpb.Message, queueLength)
@@ -320,17 +317,6 @@ func TestNoticeRepeatsOnlyItsWritesAndOnlyOnce(t *testing.T) {
 	s.expectNoRepetition(oldLeader)
 }
 
-func TestLargeWriteIsBoundButHasNoNumber(t *testing.T) {
-	s := newWriteSceneWith(t, lowLimitOption)
-	s.bind()
-	check(t, s.server.r.Propose(s.node.ctx, append(putWithID(1), make([]byte, lowLimit)...)))
-	if w, _ := boundWriteIn(s.expectWrite(oldLeader, 1)); w.number != unnumbered || w.term != oldTerm {
-		t.Fatalf("the write has the number %d in term %d", w.number, w.term)
-	}
-	s.appendAfter(1, 1, hawser.Entry{Term: newTerm})
-	s.expectWrite(otherVoter, 1)
-}
-
 func TestWriteForLostLeaderGoesToTheNextOneIfItsClientWaits(t *testing.T) {
 	s := newWriteScene(t)
 	s.peers.setLost(oldLeader, true)
@@ -411,7 +397,7 @@ func TestLeaderReportsMissedWritesAndNeverTakesThem(t *testing.T) {
 	for number := byte(1); number <= 6; number++ {
 		s.forward(newTerm, uint64(number), number)
 	}
-	s.forward(newTerm, unnumbered, 7)
+	s.forward(newTerm, 7, 7)
 	s.expectLog(1, 4, 6, 7)
 }
 

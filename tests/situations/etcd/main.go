@@ -10,6 +10,7 @@ import (
 	"log"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -29,7 +30,8 @@ const (
 	stallMsMin     = 1000
 
 	clientPortOffset = 200
-	requestBytesMax  = 9 * mib // The default is 1.5 MiB.
+	requestBytesMax  = 1024 * mib // The default is 1.5 MiB.
+	bytesPerTimeout  = 32 * mib   // A write can take one more requestTimeout for each.
 )
 
 var (
@@ -131,7 +133,11 @@ func (s *server) configOf(c commandLine) *embed.Config {
 		"logger":                        "zap",
 		"log-outputs":                   []string{"stderr", s.logFile},
 	})), 0o600))
-	return must(embed.ConfigFromFile(path))
+	config := must(embed.ConfigFromFile(path))
+	if ms := os.Getenv("MEMBER_ELECTION_MS"); ms != "" {
+		config.ElectionMs = uint(must(strconv.ParseUint(ms, 10, 32)))
+	}
+	return config
 }
 
 func (s *server) start(c commandLine) {
@@ -150,13 +156,17 @@ func (s *server) start(c commandLine) {
 	}
 }
 
-// call runs a request with a time limit.
+// call runs a request with the usual time limit.
 func (s *server) call(request func(context.Context, *running) error) error {
+	return s.callWithin(requestTimeout, request)
+}
+
+func (s *server) callWithin(limit time.Duration, request func(context.Context, *running) error) error {
 	etcd := s.etcd.Load()
 	if etcd == nil {
 		return errNotStarted
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	return request(ctx, etcd)
 }
@@ -212,7 +222,8 @@ func (s *server) history() ([]uint64, error) {
 }
 
 func (s *server) put(prefix string, number uint64, value []byte) error {
-	return s.call(func(ctx context.Context, etcd *running) error {
+	limit := requestTimeout * time.Duration(1+len(value)/bytesPerTimeout)
+	return s.callWithin(limit, func(ctx context.Context, etcd *running) error {
 		_, err := etcd.client.Put(ctx, fmt.Sprint(prefix, number), string(value))
 		return err
 	})
