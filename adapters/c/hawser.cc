@@ -18,6 +18,7 @@
 #include "absl/types/span.h"
 #include "adapters/c/handles.h"
 #include "adapters/c/layer.h"
+#include "adapters/c/lent_entries.h"
 #include "adapters/c/node.h"
 #include "admin/admin_server.h"
 #include "transport/transport.h"
@@ -298,6 +299,13 @@ int64_t hawser_turn(hawser_node* handle, const void** records, int* more) {
   const NodeUse node(handle);
   return node.valid() ? node->Turn(records, more) : int64_t{HAWSER_END};
 }
+
+int hawser_adopt_entry(hawser_node* handle, const void* data) {
+  const NodeUse node(handle);
+  return node.valid() && node->AdoptEntry(data) ? 1 : 0;
+}
+
+void hawser_free_entry(const void* data) { hawser::FreeAdoptedEntry(data); }
 
 void hawser_wake(hawser_node* handle) {
   const NodeUse node(handle);

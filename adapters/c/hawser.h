@@ -93,6 +93,9 @@ enum {
  * much receive memory. The data is valid as long as the record. Remove the bit to get the type. */
 enum { HAWSER_AT_ADDRESS = 0x40000000 };
 
+/* The size from which the data of a received entry can be adopted: see hawser_adopt_entry. */
+enum { HAWSER_ADOPT_BYTES_MIN = 0x400000 };
+
 /* Why a node is disconnected or refuses to connect. transport/close_reason.h has all numbers. */
 enum {
   HAWSER_REASON_LOCAL_STOP = 1,       /* This node has stopped. */
@@ -539,8 +542,9 @@ enum {
  * everything that was sent depend on it. Any thread can call it, but only one at a time.
  *
  * A received message needs memory twice: as it has arrived, and as a record. If there is none for
- * the record, the link is closed with resource_exhausted, and the sender gets HAWSER_UNREACHABLE. A
- * call fails instead, and the link stays. */
+ * the record, the link is closed with resource_exhausted, and the sender gets HAWSER_UNREACHABLE, or
+ * HAWSER_CALL_UNAVAILABLE for a call. This node then announces a lower limit. A request below 8 MiB
+ * fails with HAWSER_CALL_SERVER_ERROR instead, and the link stays. */
 int64_t hawser_receive(hawser_node* node, void* buffer, size_t bytes, int timeout_ms);
 
 /* Like hawser_receive, but stores a pointer to memory of the library in `records`. The records are
@@ -558,6 +562,19 @@ int64_t hawser_borrow(hawser_node* node, const void** records, int timeout_ms);
  * In Go and with tokio, this is the fastest way: a goroutine that waits inside hawser_borrow blocks
  * a thread, and each message then wakes two threads. */
 int64_t hawser_turn(hawser_node* node, const void** records, int* more);
+
+/* Lets the program keep the data of a large entry beyond the next hawser_turn. A copy would stop
+ * the event loop, and so the heartbeats, for about a second per GiB. `data` is the address of an
+ * entry of the last hawser_turn that has HAWSER_AT_ADDRESS and at least HAWSER_ADOPT_BYTES_MIN.
+ *
+ * Returns 1 if the data is now valid until hawser_free_entry, even after hawser_destroy. It keeps
+ * the memory of its whole message, and like a copy counts for no limit of the node, so a log can
+ * keep it. Returns 0 for any other address, for an entry that is adopted already, and while
+ * another thread receives or stops the node. Then copy the data. */
+int hawser_adopt_entry(hawser_node* node, const void* data);
+
+/* Frees the data of an adopted entry. Has no effect for any other address. */
+void hawser_free_entry(const void* data);
 
 /* Makes the current or the next hawser_receive or hawser_borrow return without waiting. */
 void hawser_wake(hawser_node* node);

@@ -26,12 +26,6 @@ absl::Time DeadlineOf(int timeout_ms) {
   return timeout_ms < 0 ? absl::InfiniteFuture() : absl::Now() + absl::Milliseconds(timeout_ms);
 }
 
-size_t HeldBytes(const std::vector<Lease>& leases) {
-  size_t bytes = 0;
-  for (const Lease& lease : leases) bytes += lease.held_bytes();
-  return bytes;
-}
-
 // Returns true if the application has asked for the node's descriptor, and that is readable.
 bool HasMoreWork(int descriptor) {
   pollfd polled = {descriptor, POLLIN, 0};
@@ -158,7 +152,7 @@ int64_t CNode::TakeRecords(absl::Time deadline, Take take) {
     if (writer_.TryOwn()) {
       // The records of the last call must not keep their memory while this one waits.
       borrowed_.Clear();
-      lent_.clear();
+      lent_.Clear();
       const int64_t result = take();
       writer_.Disown();
       if (result != 0) return result;
@@ -215,9 +209,16 @@ int64_t CNode::Turn(const void** records, int* more) {
     writer_.AddWhatWaited();
     const int64_t result = Lend(records);
     // After the last records, HAWSER_END follows without an event.
-    *more = due || (stopping_ && result > 0) || HeldBytes(lent_) > lent_bytes_max_ ? 1 : 0;
+    *more = due || (stopping_ && result > 0) || lent_.HeldBytes() > lent_bytes_max_ ? 1 : 0;
     return result;
   });
+}
+
+bool CNode::AdoptEntry(const void* data) {
+  if (!writer_.TryOwn()) return false;
+  const bool adopted = lent_.Adopt(data);
+  writer_.Disown();
+  return adopted;
 }
 
 int64_t CNode::Lend(const void** records) {

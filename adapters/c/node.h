@@ -10,7 +10,6 @@
 #include <mutex>
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "absl/base/thread_annotations.h"
 #include "absl/container/flat_hash_map.h"
@@ -21,6 +20,7 @@
 #include "adapters/c/content_caller.h"
 #include "adapters/c/content_server.h"
 #include "adapters/c/find_admin.h"
+#include "adapters/c/lent_entries.h"
 #include "adapters/c/open_calls.h"
 #include "adapters/c/options.h"
 #include "adapters/c/record_buffer.h"
@@ -62,6 +62,7 @@ class CNode {
   int64_t Receive(char* buffer, size_t bytes, int timeout_ms);
   int64_t Borrow(const void** records, int timeout_ms);
   int64_t Turn(const void** records, int* more);
+  bool AdoptEntry(const void* data);
   void Wake();
   int Descriptor();
   void SetStatus(absl::string_view text);
@@ -99,8 +100,8 @@ class CNode {
 
   Options options_;  // Set by Start.
   RecordWriter writer_;
-  RecordBuffer borrowed_;    // Only for the owner.
-  std::vector<Lease> lent_;  // Keeps the entries of borrowed_. Only for the owner.
+  RecordBuffer borrowed_;  // Only for the owner.
+  LentEntries lent_;       // Keeps the entries of borrowed_. Only for the owner.
   // If lent_ keeps more, the next turn must not wait for an event, because peers may need credit.
   uint64_t lent_bytes_max_ = 0;
   OpenCalls open_calls_;

@@ -221,13 +221,13 @@ ABSL_ATTRIBUTE_NOINLINE void RecordWriter::AddMessage(NodeId from, GroupId group
   if (!IsOwner()) return AddLater(MessageRecord(from, group, message));
   AddWhatWaited();
   if (limited_ && kept_.size() > kLimitedBytesMax) return;
-  const bool lends = leases_ != nullptr && !lease->empty() && HasLargeEntry(message);
+  const bool lends = lent_ != nullptr && !lease->empty() && HasLargeEntry(message);
   const EntryData where = lends ? EntryData::kAtAddress : EntryData::kInRecord;
   const size_t bytes = RecordBytes(message, where);
   char* const out = Extend(bytes);
   if (out == nullptr) return reject_();
   WriteRecord(from, group, message, out, bytes, where);
-  if (lends) leases_->push_back(std::move(*lease));
+  if (lends) lent_->Add(message, std::move(*lease));
 }
 
 void RecordWriter::OnUnreachable(NodeId node, const LossReport& report) {

@@ -16,6 +16,7 @@
 #include "absl/container/flat_hash_map.h"
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
+#include "adapters/c/lent_entries.h"
 #include "adapters/c/record_buffer.h"
 #include "adapters/c/records.h"
 #include "base/log.h"
@@ -69,9 +70,9 @@ class RecordWriter : public RaftHandler {
   bool limited() const { return limited_; }
   static constexpr size_t kLimitedBytesMax = 16 * 1024 * 1024;
 
-  // From now on, large entries stay where they have arrived, and `leases` keeps them there. With
+  // From now on, large entries stay where they have arrived, and `lent` keeps them there. With
   // nullptr, all entries are copied.
-  void LendTo(std::vector<Lease>* leases) { leases_ = leases; }
+  void LendTo(LentEntries* lent) { lent_ = lent; }
 
   // Adds a call or a response. Returns false if there is no memory for it.
   bool AddCall(const CallView& call);
@@ -146,7 +147,7 @@ class RecordWriter : public RaftHandler {
   RecordBuffer kept_;
   size_t kept_read_ = 0;
   std::atomic<bool> limited_{false};
-  std::vector<Lease>* leases_ = nullptr;
+  LentEntries* lent_ = nullptr;
   std::function<void()> reject_ = [] {};
 
   std::string snapshot_directory_;

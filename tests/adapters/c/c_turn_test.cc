@@ -90,6 +90,40 @@ TEST(CTurnTest, HeldEntriesArriveUnchangedAndOnlyLargeOnesAtAnAddress) {
   }
 }
 
+TEST(CTurnTest, AdoptedEntriesStopNoAppendsAndOutliveTheirNode) {
+  const std::string large(HAWSER_ADOPT_BYTES_MIN, 'x');
+  const std::string small(HAWSER_ADOPT_BYTES_MIN - 1, 'y');
+  std::vector<const char*> adopted;
+  {
+    std::atomic<hawser_node*> receiver{nullptr};
+    const auto adopt = [&](const std::string& record) {
+      if (PartOf<hawser_record>(record).kind != HAWSER_MESSAGE) return;
+      const char* const data =
+          PartOf<const char*>(record.substr(sizeof(hawser_message) + sizeof(hawser_entry)));
+      EXPECT_EQ(hawser_adopt_entry(receiver, data + 1), 0);
+      if (hawser_adopt_entry(receiver, data) == 1) adopted.push_back(data);
+      EXPECT_EQ(hawser_adopt_entry(receiver, data), 0);
+    };
+    TurningNode b(2, "leased_bytes_max=1048576", adopt);
+    receiver = b.get();
+    TurningNode a(1);
+    Connect(&a, b);
+    // Together, the entries far exceed the limit for leases and the receive window.
+    for (uint64_t tag = 0; tag < 20; ++tag) {
+      ASSERT_EQ(a.Send(HeldRecord(2, tag % 2 == 0 ? large : small, tag)), HAWSER_ACCEPTED);
+      ASSERT_NE(b.Take(HAWSER_MESSAGE), "");
+    }
+  }
+  EXPECT_EQ(adopted.size(), 10u);
+  for (const char* const data : adopted) {
+    EXPECT_EQ(large.compare(0, large.size(), data, large.size()), 0);
+    hawser_free_entry(data);
+    hawser_free_entry(data);
+  }
+  hawser_free_entry(nullptr);
+  EXPECT_EQ(hawser_adopt_entry(nullptr, large.data()), 0);
+}
+
 TEST(CTurnTest, BorrowNeverReturnsAnAddress) {
   hawser_node* const b = CreateNode(2);
   TurningNode a(1, "no_link_append_ms=60000");
