@@ -542,9 +542,9 @@ enum {
  * everything that was sent depend on it. Any thread can call it, but only one at a time.
  *
  * A received message needs memory twice: as it has arrived, and as a record. If there is none for
- * the record, the link is closed with resource_exhausted, and the sender gets HAWSER_UNREACHABLE, or
- * HAWSER_CALL_UNAVAILABLE for a call. This node then announces a lower limit. A request below 8 MiB
- * fails with HAWSER_CALL_SERVER_ERROR instead, and the link stays. */
+ * the record, the link is closed with resource_exhausted, and the sender gets HAWSER_UNREACHABLE,
+ * or HAWSER_CALL_UNAVAILABLE for a call. This node then announces a lower limit. A request below 8
+ * MiB fails with HAWSER_CALL_SERVER_ERROR instead, and the link stays. */
 int64_t hawser_receive(hawser_node* node, void* buffer, size_t bytes, int timeout_ms);
 
 /* Like hawser_receive, but stores a pointer to memory of the library in `records`. The records are
