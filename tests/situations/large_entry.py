@@ -70,9 +70,10 @@ def main() -> int:
     network.enter_own_namespace()
     library = arguments.prefix / "lib/hawser/libhawser_card.so"
     card = None if arguments.link == "grpc" else Card(library, strict=False)
+    nodes = ",".join(map(network.address_of_host, (1, 2, 3)))
     program = Program(arguments.prefix, arguments.member, arguments.transport, card=card,
                       compression=arguments.compression, election_ms=arguments.election_ms,
-                      variables={"MEMBER_NODES": ",".join(map(network.address_of_host, (1, 2, 3)))})
+                      variables={"MEMBER_NODES": nodes})
     with tempfile.TemporaryDirectory(prefix="large_entry_") as directory:
         cluster = Cluster(program, Path(directory))
         try:
