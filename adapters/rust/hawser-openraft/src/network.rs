@@ -70,8 +70,6 @@ const DEFAULTS: [(&str, &str); 3] = [
 /// - An encoded entry must fit the `message_bytes_max` of both nodes, which is almost 2 GiB by default. Otherwise,
 ///   the node logs its size, and replication stops before the entry. Snapshots can have any size.
 /// - While an entry travels, the appends of all groups to that node wait behind it.
-/// - A follower handles no heartbeat while it copies a received entry, because the entry is valid only during one
-///   turn of its event loop. Choose an election timeout above the time for one copy of your largest entry.
 /// - Dropping the last handle of a Raft does not end it, because openraft has no weak handle for the network.
 ///   Call `Network::shutdown`, or `Raft::shutdown` before you drop the network.
 ///

@@ -12,7 +12,7 @@ use crate::replica::{Control, Handled, Replica};
 use crate::task::{spawn_in_order, Task};
 use crate::version::{term_of, SnapshotMetaOf, VoteOf};
 use futures::future::{ready, BoxFuture, FutureExt};
-use hawser::{EntryViews, MessageView, Request, Status};
+use hawser::{EntryData, EntryViews, MessageView, Request, Status};
 use openraft::raft::AppendEntriesRequest as Append;
 use std::collections::HashMap;
 use std::io;
@@ -127,9 +127,10 @@ impl<R: Replica> Serve for Server<R> {
         // openraft cannot repeat an append without entries after a refusal that is no error.
         let cost = if entries.len() == 0 { 0 } else { cost_of(bytes, entries.len()) };
         let append = || {
-            let (header, data) = (read_header(message)?, entries.map(|entry| entry.data));
+            let (header, data) = (read_header(message)?, entries.clone().map(|entry| entry.data));
             if bytes > LARGE_BYTES {
-                return Ok(self.clone().append_large(header, data.map(Vec::from).collect()).boxed());
+                let kept = data.map(|data| entries.keep(data)).collect();
+                return Ok(self.clone().append_large(header, kept).boxed());
             }
             Ok(self.raft.append(read_entries(header, data)?))
         };
@@ -230,7 +231,7 @@ impl<R: Replica> Server<R> {
     async fn append_large(
         self: Arc<Self>,
         header: Append<R::Types>,
-        data: Vec<Vec<u8>>,
+        data: Vec<EntryData>,
     ) -> Appended<R::Types> {
         let decoded = spawn_blocking(|| read_entries(header, data.into_iter())).await;
         let append = decoded.unwrap_or_else(|error| Err(error.into())).map_err(|error| error.to_string())?;

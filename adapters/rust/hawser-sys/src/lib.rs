@@ -47,6 +47,7 @@ pub const UNWATCHED: u16 = 19;
 pub const DIAL: u16 = 20;
 
 pub const AT_ADDRESS: u32 = 0x4000_0000;
+pub const ADOPT_BYTES_MIN: usize = 0x40_0000;
 
 pub const OF_SNAPSHOT: u32 = 0x7fff_fffe;
 pub const OF_MESSAGE: u32 = 0x7fff_ffff;
@@ -232,4 +233,6 @@ extern "C" {
     pub fn hawser_uncharge(node: *mut HawserNode, id: u64);
     pub fn hawser_resign(node: *mut HawserNode);
     pub fn hawser_turn(node: *mut HawserNode, records: *mut *const c_void, more: *mut c_int) -> i64;
+    pub fn hawser_adopt_entry(node: *mut HawserNode, data: *const c_void) -> c_int;
+    pub fn hawser_free_entry(data: *const c_void);
 }

@@ -1,6 +1,7 @@
 //! The event loop of a node, on tokio's poller.
 
 use crate::challenge::WaitingCalls;
+use crate::entry_data::NodeHandle;
 use crate::handler::{log, ERROR};
 use crate::node_core::Core;
 use crate::record::Reader;
@@ -153,11 +154,12 @@ fn handle(
 ) {
     match header.kind {
         ffi::MESSAGE => {
-            let (message, entries) = MessageView::read(record, &core.refusals);
+            let (message, entries) = MessageView::read(record, NodeHandle(core.pointer()), &core.refusals);
             handler.message_view(header.node, header.group, message, entries);
         }
         ffi::SNAPSHOT_FILE => {
-            let (mut message, entries) = MessageView::read(record, &core.refusals);
+            let (mut message, entries) =
+                MessageView::read(record, NodeHandle(core.pointer()), &core.refusals);
             let path = PathBuf::from(OsStr::from_bytes(std::mem::take(&mut message.snapshot)));
             handler.snapshot_view(header.node, header.group, message, entries, path);
         }

@@ -22,7 +22,8 @@ pub(crate) const ERROR: u8 = 2;
 /// | requests and snapshots | [`call`](Self::call) |
 /// | fast elections | [`leader_lost`](Self::leader_lost) and [`campaign`](Self::campaign) |
 pub trait Handler: Send + Sync + 'static {
-    /// Handles a message that has no unknown fields.
+    /// Handles a message that has no unknown fields. The event loop has copied it, and has handled no heartbeat
+    /// meanwhile. If entries can have hundreds of MiB, use [`Handler::message_view`] and [`EntryViews::keep`].
     fn message(&self, _from: u64, _group: u64, _message: Message) {}
     /// Handles a message with all its fields, for which nothing was allocated or copied. By default, passes a copy
     /// to [`Handler::message`]. A [`Message`] cannot hold unknown fields, so the default refuses a message that has

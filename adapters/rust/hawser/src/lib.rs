@@ -39,6 +39,7 @@
 // No module imports from a later group. `cargo doc` shows the methods of a type in this order, too.
 
 // Plain values, and the records of the C interface.
+mod entry_data;
 mod error;
 mod evidence;
 mod kinds;
@@ -90,6 +91,7 @@ pub use certificates::Certificates;
 pub use connection::Connection;
 pub use content::Content;
 pub use election::VoterState;
+pub use entry_data::EntryData;
 pub use error::{Error, ErrorKind};
 pub use evidence::{Evidence, LeaderLoss};
 pub use for_adapters::Charge;

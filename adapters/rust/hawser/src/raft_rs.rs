@@ -30,7 +30,7 @@
 //! ```
 
 use crate::message::HELD_BYTES_MIN;
-use crate::{Batch, EntryView, EntryViews, EntryWriter, MessageView};
+use crate::{ffi, Batch, EntryView, EntryViews, EntryWriter, MessageView};
 use bytes::Bytes;
 use protobuf::{CodedOutputStream, Message as _, ProtobufEnum, ProtobufError, ProtobufResult};
 use raft_proto::eraftpb::{Entry, Message, Snapshot};
@@ -181,7 +181,8 @@ impl fmt::Display for DecodeError {
 impl std::error::Error for DecodeError {}
 
 /// Returns a copy of the message that [`crate::Handler::message_view`] or
-/// [`crate::Handler::snapshot_view`] has received.
+/// [`crate::Handler::snapshot_view`] has received. Entries of 4 MiB or more are not copied: see
+/// [`EntryViews::keep`].
 ///
 /// # Errors
 ///
@@ -190,19 +191,22 @@ pub fn decode(view: MessageView, entries: EntryViews) -> Result<Message, DecodeE
     decode_with(view, entries, Bytes::copy_from_slice)
 }
 
-/// Like [`decode`], but `copy` copies the data of each entry, so that small entries can share an allocation.
+/// Like [`decode`], but `copy` copies the data of each entry below 4 MiB, so that small entries can share an
+/// allocation.
 ///
 /// # Errors
 ///
 /// Fails like [`decode`].
 pub fn decode_with(
     view: MessageView,
-    entries: EntryViews,
+    mut entries: EntryViews,
     mut copy: impl FnMut(&[u8]) -> Bytes,
 ) -> Result<Message, DecodeError> {
     let mut decoded = Vec::with_capacity(entries.len());
-    for entry in entries {
-        decoded.push(decode_entry(entry, copy(entry.data))?);
+    while let Some(entry) = entries.next() {
+        let is_large = entry.data.len() >= ffi::ADOPT_BYTES_MIN;
+        let data = if is_large { Bytes::from_owner(entries.keep(entry.data)) } else { copy(entry.data) };
+        decoded.push(decode_entry(entry, data)?);
     }
     let mut message = Message {
         msg_type: decode_type(view.kind, "message")?,

@@ -1,5 +1,6 @@
 //! Messages that borrow their bytes, and can have fields that etcd's messages lack.
 
+use crate::entry_data::{EntryData, NodeHandle};
 use crate::record::{length, total_bytes, Reader, Writer, ENTRIES_MAX, PADDING_MAX};
 use crate::{ffi, Refusal};
 use std::fmt;
@@ -55,9 +56,18 @@ pub struct EntryViews<'a> {
     count: u32,
     /// The number of messages and snapshots that the defaults of the node's handler have refused.
     refusals: &'a AtomicU64,
+    node: NodeHandle,
 }
 
 impl EntryViews<'_> {
+    /// Returns an owner of `data`, which is the data of one of the entries. From 4 MiB on, the owner takes over the
+    /// memory of the received message, because a copy would hold up the event loop, and so the heartbeats. Smaller
+    /// data is copied. Neither counts for a limit of the node, so a log can keep the result.
+    #[must_use]
+    pub fn keep(&self, data: &[u8]) -> EntryData {
+        EntryData::new(self.node, data)
+    }
+
     /// Returns true if the message, its snapshot or one of the remaining entries has unknown fields.
     pub(crate) fn has_unknown_fields(&self) -> bool {
         !self.fields.is_empty()
@@ -261,7 +271,11 @@ impl<'a> MessageView<'a> {
     }
 
     /// Returns the message in a record that Hawser has written, and its entries.
-    pub(crate) fn read(record: &'a [u8], refusals: &'a AtomicU64) -> (Self, EntryViews<'a>) {
+    pub(crate) fn read(
+        record: &'a [u8],
+        node: NodeHandle,
+        refusals: &'a AtomicU64,
+    ) -> (Self, EntryViews<'a>) {
         let mut reader = Reader::new(record);
         let header: ffi::MessageHeader = reader.header();
         let entries = reader.clone();
@@ -272,7 +286,7 @@ impl<'a> MessageView<'a> {
         let metadata = reader.bytes(header.metadata_bytes);
         let snapshot = reader.bytes(header.snapshot_bytes);
         let (fields, count) = (reader.clone(), header.entries);
-        let entries = EntryViews { entries, fields, position: 0, count, refusals };
+        let entries = EntryViews { entries, fields, position: 0, count, refusals, node };
         let snapshot_unknown_fields = read_fields_of(ffi::OF_SNAPSHOT, &mut reader);
         let unknown_fields = read_fields_of(ffi::OF_MESSAGE, &mut reader);
         let message = MessageView {

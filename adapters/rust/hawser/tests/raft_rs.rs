@@ -246,3 +246,42 @@ async fn messages_of_another_raft_are_errors() {
         assert!(error.contains(reason), "{error}");
     }
 }
+
+/// Reports each message, and whether the data of its entries is still where it has arrived.
+struct Keeper(UnboundedSender<(Message, Vec<bool>)>);
+
+impl Handler for Keeper {
+    fn message_view(&self, _from: u64, _group: u64, message: MessageView, entries: EntryViews) {
+        let message = decode(message, entries.clone()).unwrap();
+        let in_place =
+            entries.zip(&message.entries).map(|(view, entry)| std::ptr::eq(view.data, &*entry.data));
+        let in_place = in_place.collect();
+        let _ = self.0.send((message, in_place));
+    }
+}
+
+#[tokio::test]
+async fn large_entries_are_not_copied_and_a_log_can_keep_them() {
+    let (messages, mut received) = unbounded_channel();
+    let options = Options::new(3, "test").set("leased_bytes_max", "1048576");
+    let follower = Node::new(&options, Keeper(messages)).unwrap();
+    let leader = Pair::new().await;
+    leader.sender.set_peer(3, &follower.address()).unwrap();
+    follower.set_peer(1, "").unwrap();
+    leader.sender.call(3, "none", b"", hawser::Lane::Normal, PATIENCE).await.unwrap_err();
+    let entry = |bytes: usize| Entry { data: b"0123456".repeat(bytes / 7).into(), ..Default::default() };
+    let entries = vec![entry(5 << 20), entry(100), entry(100 << 10), entry(6 << 20)].into();
+    let append = Message { msg_type: MessageType::MsgAppend, entries, ..Default::default() };
+    let (mut batch, mut log) = (Batch::new(), Vec::new());
+    // Together, the entries far exceed the limit for leases and the receive window.
+    for _ in 0..6 {
+        Encoder::default().push(&mut batch, 3, 0, &append);
+        leader.send(&mut batch);
+        let (message, in_place) = tokio::time::timeout(PATIENCE, received.recv()).await.unwrap().unwrap();
+        assert_eq!(in_place, [true, false, false, true]);
+        log.push(message);
+    }
+    drop(follower);
+    assert!(tokio::time::timeout(PATIENCE, received.recv()).await.unwrap().is_none());
+    assert!(log.iter().all(|message| *message == append));
+}
