@@ -21,6 +21,9 @@ pub(super) enum Doubt {
     Buffered,
     /// The human-readable form of a value, which can say more than the binary one.
     Text(String),
+    /// A piece of the binary form of a value that has asked, which can say more than the human-readable one. Each
+    /// field and each element of a hash table is a piece of its own, with its position in the rest of the value.
+    Binary { position: usize, bytes: Vec<u8> },
 }
 
 /// A doubtful part. It has no index, because the order of a hash table changes when it is decoded.
@@ -30,6 +33,13 @@ pub(super) struct Part {
     /// The fields that contain the part, the outermost first.
     pub(super) path: Vec<Field>,
     pub(super) type_name: &'static str,
+}
+
+impl Part {
+    /// Returns what identifies the part without its content.
+    pub(super) fn place(&self) -> (&[Field], &str) {
+        (&self.path, self.type_name)
+    }
 }
 
 /// Returns the parts that one list has more often than the other.

@@ -386,7 +386,66 @@ impl<'de> Deserialize<'de> for Rounded {
 fn value_that_the_exact_form_would_round_is_refused() {
     assert_eq!(sent_as::<Rounded>(Rounded(1234)).unwrap(), Rounded(1234));
     expect_exact((Rounded(2000), Some(None::<u8>)));
-    assert!(encode(&(Rounded(1234), Some(None::<u8>))).is_err());
+    expect_refused((Rounded(1234), Some(None::<u8>)));
+    // Rounding only swaps two bytes of this number.
+    expect_refused((Rounded(1_700_000_088_255), Some(None::<u8>)));
+    expect_refused((Rounded(1234), "[fe80::1%2]:80".parse::<SocketAddr>().unwrap()));
+}
+
+#[test]
+fn number_that_serde_reads_as_human_readable_is_not_scaled() {
+    expect_exact(Tagged::Struct { value: Rounded(2000) });
+    expect_refused(Tagged::Struct { value: Rounded(1234) });
+}
+
+#[test]
+fn unread_field_does_not_stop_a_value_that_has_no_plain_form() {
+    let [sent, arrived] = [7_u32, 0].map(|value| (LOCALHOST, Unread { value }));
+    let tagged = Tagged::Struct { value: sent };
+    assert_eq!(sent_as::<Tagged<_>>(tagged).unwrap(), Tagged::Struct { value: arrived });
+    let flattened = |value| (Flattened { inner: Field { value: LOCALHOST } }, Unread { value });
+    assert_eq!(sent_as::<(_, _)>(flattened(Some(LOCALHOST))).unwrap(), flattened(None));
+}
+
+/// Asks whether the format is human-readable, and then writes its content in the same way.
+#[derive(Debug, PartialEq, Deserialize)]
+struct Asks<T>(T);
+
+impl<T: Serialize> Serialize for Asks<T> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let _ = serializer.is_human_readable();
+        self.0.serialize(serializer)
+    }
+}
+
+#[test]
+fn value_with_a_fresh_nonce_gets_the_exact_form() {
+    #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+    #[serde(into = "(u64, u64)", from = "(u64, u64)")]
+    struct Sealed(u64);
+    impl From<Sealed> for (u64, u64) {
+        fn from(Sealed(secret): Sealed) -> Self {
+            static NONCE: AtomicU64 = AtomicU64::new(1);
+            let nonce = NONCE.fetch_add(1, Ordering::Relaxed);
+            (nonce, secret ^ nonce)
+        }
+    }
+    impl From<(u64, u64)> for Sealed {
+        fn from((nonce, cipher): (u64, u64)) -> Self {
+            Sealed(cipher ^ nonce)
+        }
+    }
+    expect_exact((Sealed(5), Some(None::<u8>)));
+    expect_exact((Asks(Sealed(5)), Some(None::<u8>)));
+    expect_refused((Asks(Sealed(5)), Rounded(1234), Some(None::<u8>)));
+}
+
+#[test]
+fn value_that_asks_can_have_hash_tables_and_unread_fields() {
+    expect_plain(Asks(HashSet::<u32>::from_iter(0..50)));
+    expect_plain(Asks(HashMap::<_, _>::from_iter((0..50).map(|value| (value, Field { value })))));
+    expect_old_bytes(Asks((Unread { value: "cached".to_string() }, Field { value: 1 })));
+    expect_refused((Asks(HashMap::from([(1, Rounded(1234))])), Some(None::<u8>)));
 }
 
 #[test]

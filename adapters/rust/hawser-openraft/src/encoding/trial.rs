@@ -1,7 +1,7 @@
 //! Chooses the form of a value with doubtful parts, by decoding it as a follower would.
 
 use super::census::{differences, Doubt, Field, Part};
-use super::writer::{count_somes_of_nil, write_exact, write_plain, Exact};
+use super::writer::{binary_parts, count_somes_of_nil, write_exact, Exact};
 use super::{decode_first, Value};
 use std::collections::BTreeSet;
 use std::io;
@@ -20,13 +20,13 @@ pub(super) fn better_form<T: Value>(value: &T, plain: &[u8]) -> io::Result<Optio
         }
         return Ok(None);
     };
-    let in_plain = changes::<T>(&exact, plain);
+    let in_plain = changes(value, &exact, plain);
     if in_plain.as_ref().is_ok_and(Vec::is_empty) {
         return Ok(None);
     }
     // Each round marks the places that have lost a `Some` in the last one.
     let in_exact = loop {
-        let changed = changes::<T>(&exact, &exact.bytes);
+        let changed = changes(value, &exact, &exact.bytes);
         let count = marked.len();
         let suspects = changed.as_ref().unwrap_or(&exact.parts);
         marked.extend(suspects.iter().filter(|part| part.doubt == Doubt::SomeOfNil).cloned());
@@ -37,45 +37,40 @@ pub(super) fn better_form<T: Value>(value: &T, plain: &[u8]) -> io::Result<Optio
     };
     let count = |changes: &Changes| changes.as_ref().map_or(usize::MAX, Vec::len);
     let is_better = count(&in_exact) < count(&in_plain);
-    expect_unread(value, &marked, &if is_better { in_exact } else { in_plain }?)?;
-    if is_better {
-        expect_same_binary::<T>(&exact.bytes, plain)?;
-    }
+    let (mut changed, in_other) = if is_better { (in_exact?, in_plain) } else { (in_plain?, in_exact) };
+    // A text that neither form keeps can differ each time that it is written, as a ciphertext does.
+    let is_text = |part: &&Part| matches!(part.doubt, Doubt::Text(_));
+    let other_texts =
+        in_other.as_ref().map(|all| BTreeSet::from_iter(all.iter().filter(is_text).map(Part::place)));
+    changed
+        .retain(|part| !is_text(&part) || other_texts.as_ref().is_ok_and(|all| !all.contains(&part.place())));
+    expect_unread(value, &marked, &changed)?;
     Ok(is_better.then_some(exact.bytes))
 }
 
-/// Fails if the exact form changes what the plain form keeps, because a human-readable form can say less than the
-/// binary one. The copy may lack what the type does not read from the plain form either.
-fn expect_same_binary<T: Value>(exact: &[u8], plain: &[u8]) -> io::Result<()> {
-    let binary_of_copy = |bytes: &[u8]| {
-        let mut binary = Vec::new();
-        write_plain(&mut binary, &decode_first::<T>(bytes)?, usize::MAX).map_err(io::Error::other)?;
-        io::Result::Ok(count_bytes(&binary))
-    };
-    let arrived = binary_of_copy(exact)?;
-    if arrived == count_bytes(plain) || binary_of_copy(plain).is_ok_and(|kept| kept == arrived) {
-        return Ok(());
+/// Compares `value`, whose exact form is `sent`, with the copy that `bytes` yields.
+fn changes<T: Value>(value: &T, sent: &Exact, bytes: &[u8]) -> Changes {
+    let copy = decode_first::<T>(bytes)?;
+    let arrived = write_exact(&copy, &BTreeSet::new(), None)?;
+    Ok([differences(&sent.parts, &arrived.parts), binary_changes(value, &copy)?].concat())
+}
+
+/// Returns the parts whose binary form differs in `copy`, except for those that differ each time they are written.
+fn binary_changes<T: Value>(value: &T, copy: &T) -> Changes {
+    let sent = binary_parts(value)?;
+    let mut changed = differences(&sent, &binary_parts(copy)?);
+    if !changed.is_empty() {
+        let unsteady = differences(&sent, &binary_parts(value)?);
+        let places = BTreeSet::from_iter(unsteady.iter().map(Part::place));
+        changed.retain(|part| !places.contains(&part.place()));
     }
-    Err(io::Error::other("it needs the extended form, but its human-readable form loses a part of it"))
-}
-
-/// Returns how often each byte occurs. Unlike the bytes, that does not depend on the order of a hash table.
-fn count_bytes(bytes: &[u8]) -> [usize; 256] {
-    let mut counts = [0; 256];
-    bytes.iter().for_each(|&byte| counts[usize::from(byte)] += 1);
-    counts
-}
-
-fn changes<T: Value>(sent: &Exact, bytes: &[u8]) -> Changes {
-    let arrived = write_exact(&decode_first::<T>(bytes)?, &BTreeSet::new(), None)?;
-    Ok(differences(&sent.parts, &arrived.parts))
+    Ok(changed)
 }
 
 /// Fails unless each changed part is in a field that the type does not read.
 fn expect_unread<T: Value>(value: &T, marked: &BTreeSet<Part>, changed: &[Part]) -> io::Result<()> {
     let mut unread = BTreeSet::new();
-    // A text can differ each time that it is written, as a ciphertext does.
-    for part in changed.iter().filter(|part| !matches!(part.doubt, Doubt::Text(_))) {
+    for part in changed {
         if part.path.iter().any(|field| unread.contains(field)) {
             continue;
         }

@@ -57,15 +57,27 @@ pub(super) fn write_exact(
 ) -> io::Result<Exact> {
     let mut bytes = Vec::with_capacity(256);
     bytes.push(EXACT);
-    let (path, parts, asked_at, has_field) = Default::default();
-    let mut survey = Survey { marked, spoiled, path, parts, asked_at, has_field };
+    let mut survey = Survey { marked: Some(marked), spoiled, ..Default::default() };
     Writer::new(&mut bytes, ENCODED_BYTES_MAX, Some(&mut survey)).write(value).map_err(io::Error::other)?;
     Ok(Exact { bytes, parts: survey.parts.into_inner(), has_field: survey.has_field })
 }
 
-/// The state that only the exact form needs.
+/// Returns the binary form of the parts of a value that ask whether the format is human-readable.
+pub(super) fn binary_parts(value: &impl Serialize) -> io::Result<Vec<Part>> {
+    let (mut bytes, mut survey) = (Vec::new(), Survey { is_binary: true, ..Default::default() });
+    Writer::new(&mut bytes, ENCODED_BYTES_MAX, Some(&mut survey)).write(value).map_err(io::Error::other)?;
+    survey.parts.get_mut().retain(|part| matches!(part.doubt, Doubt::Binary { .. }));
+    Ok(survey.parts.into_inner())
+}
+
+/// The state that the plain form does not need.
+#[derive(Default)]
 struct Survey<'a> {
-    marked: &'a BTreeSet<Part>,
+    /// True for [`binary_parts`], and false for the exact form.
+    is_binary: bool,
+    /// With `is_binary`, the position of the outermost unfinished value that has asked.
+    binary_start: Cell<Option<usize>>,
+    marked: Option<&'a BTreeSet<Part>>,
     spoiled: Option<&'a Field>,
     /// The fields that are being written.
     path: Vec<Field>,
@@ -140,7 +152,23 @@ impl<'a, 's> Writer<'a, 's> {
     #[inline]
     fn write<T: Serialize + ?Sized>(&mut self, value: &T) -> Result {
         self.type_name = type_name::<T>();
-        value.serialize(self)
+        if self.survey.as_ref().is_none_or(|survey| survey.binary_start.get().is_some()) {
+            return value.serialize(self);
+        }
+        let start = self.output.bytes.len();
+        value.serialize(&mut *self)?;
+        self.cut(start, type_name::<T>());
+        self.survey.as_ref().inspect(|survey| survey.binary_start.set(None));
+        Ok(())
+    }
+
+    /// Inside the binary form of a value that has asked, turns the output from `start` on into a part.
+    fn cut(&mut self, start: usize, type_name: &'static str) {
+        if let Some(outer) = self.survey.as_ref().and_then(|survey| survey.binary_start.get()) {
+            let bytes = self.output.bytes.split_off(start);
+            self.type_name = type_name;
+            self.doubt(Doubt::Binary { position: start.saturating_sub(outer), bytes });
+        }
     }
 
     /// Records a doubtful part of the current value. Returns true if it gets a mark.
@@ -149,7 +177,7 @@ impl<'a, 's> Writer<'a, 's> {
         self.has_doubts.set(true);
         let Some(survey) = &self.survey else { return false };
         let part = Part { doubt, path: survey.path.clone(), type_name: self.type_name };
-        let is_marked = survey.marked.contains(&part);
+        let is_marked = survey.marked.is_some_and(|marked| marked.contains(&part));
         survey.parts.borrow_mut().push(part);
         is_marked
     }
@@ -160,7 +188,7 @@ impl<'a, 's> Writer<'a, 's> {
         survey.map(|survey| survey.has_field = true).is_some()
     }
 
-    /// Writes the content of a field in the exact form.
+    /// Writes the content of a field in a survey.
     fn write_field<T: Serialize + ?Sized>(&mut self, field: Field, value: &T) -> Result {
         if self.meet(&field) {
             return self.output.write_all(&NONSENSE).map_err(Error::custom);
@@ -168,7 +196,9 @@ impl<'a, 's> Writer<'a, 's> {
         if let Some(survey) = &mut self.survey {
             survey.path.push(field);
         }
+        let start = self.output.bytes.len();
         self.write(value)?;
+        self.cut(start, type_name::<T>());
         if let Some(survey) = &mut self.survey {
             survey.path.pop();
         }
@@ -187,7 +217,17 @@ impl<'a, 's> Writer<'a, 's> {
             kind.write_header(&mut self.output, length)?;
         }
         let (start, owner) = (self.output.bytes.len(), self.type_name);
-        Ok(Compound { writer: self, kind, start, declared, length: 0, owner, variant: "", key: None })
+        Ok(Compound {
+            writer: self,
+            kind,
+            start,
+            declared,
+            length: 0,
+            owner,
+            variant: "",
+            key: None,
+            is_ordered: true,
+        })
     }
 
     /// Begins a variant with content, which is a map from its name to that content.
@@ -227,7 +267,12 @@ impl<'w, 'a, 's> Serializer for &'w mut Writer<'a, 's> {
 
     fn is_human_readable(&self) -> bool {
         self.doubt(Doubt::Buffered);
-        self.survey.as_ref().inspect(|survey| survey.asked_at.set(self.output.bytes.len())).is_some()
+        let Some(survey) = &self.survey else { return false };
+        survey.asked_at.set(self.output.bytes.len());
+        if survey.is_binary && survey.binary_start.get().is_none() {
+            survey.binary_start.set(Some(self.output.bytes.len()));
+        }
+        !survey.is_binary
     }
 
     #[inline]
@@ -308,6 +353,17 @@ impl<'w, 'a, 's> Serializer for &'w mut Writer<'a, 's> {
         self.begin(Kind::Array, length)
     }
 
+    fn collect_seq<I: IntoIterator<Item: Serialize>>(self, items: I) -> Result {
+        let is_hashed = |name: &str| name.split('<').next().is_some_and(|outer| outer.contains("hash"));
+        let is_ordered = self.survey.is_none() || !is_hashed(type_name::<I::IntoIter>());
+        let mut items = items.into_iter();
+        let (least, most) = items.size_hint();
+        let mut list =
+            Compound { is_ordered, ..self.begin(Kind::Array, most.filter(|&most| most == least))? };
+        items.try_for_each(|item| list.add_value(&item))?;
+        list.finish()
+    }
+
     #[inline]
     fn serialize_tuple(self, length: usize) -> Result<Compound<'w, 'a, 's>> {
         self.begin(Kind::Array, Some(length))
@@ -332,7 +388,7 @@ impl<'w, 'a, 's> Serializer for &'w mut Writer<'a, 's> {
 
     #[inline]
     fn serialize_map(self, length: Option<usize>) -> Result<Compound<'w, 'a, 's>> {
-        self.begin(Kind::Map, length)
+        Ok(Compound { is_ordered: false, ..self.begin(Kind::Map, length)? })
     }
 
     #[inline]
@@ -366,6 +422,8 @@ struct Compound<'w, 'a, 's> {
     variant: &'static str,
     /// The last key of a map in the exact form, if it is the name of a field.
     key: Option<String>,
+    /// False if a decoded copy can have another order.
+    is_ordered: bool,
 }
 
 impl Compound<'_, '_, '_> {
@@ -375,8 +433,17 @@ impl Compound<'_, '_, '_> {
     }
 
     fn add_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result {
+        self.writer.write(value)?;
+        self.end_element();
+        Ok(())
+    }
+
+    #[inline]
+    fn end_element(&mut self) {
         self.length += 1;
-        self.writer.write(value)
+        if !self.is_ordered {
+            self.writer.cut(self.start, self.owner);
+        }
     }
 
     fn add_field<T: Serialize + ?Sized>(&mut self, name: &'static str, value: &T) -> Result {
@@ -456,8 +523,9 @@ impl ser::SerializeMap for Compound<'_, '_, '_> {
 
     fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result {
         let Some(name) = self.key.take() else { return self.add_value(value) };
-        self.length += 1;
-        self.writer.write_field(self.field(name.into()), value)
+        self.writer.write_field(self.field(name.into()), value)?;
+        self.end_element();
+        Ok(())
     }
 
     #[inline]
