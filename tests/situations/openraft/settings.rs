@@ -42,10 +42,11 @@ pub fn config(log: Log) -> Config {
         };
     }
     // The default timeouts of openraft, 150 to 300 ms, are too short for a busy machine.
+    let ms = number_in("MEMBER_ELECTION_MS").unwrap_or(1000);
     Config {
         heartbeat_interval: 200,
-        election_timeout_min: 1000,
-        election_timeout_max: 1500,
+        election_timeout_min: ms,
+        election_timeout_max: ms * 3 / 2,
         // The log does not store the commit index, so a leader that resumes its term could read old data.
         #[cfg(not(feature = "v0_9"))]
         enable_leader_restore: Some(false),

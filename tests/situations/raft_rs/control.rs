@@ -1,13 +1,15 @@
 //! Executes the requests of the driver.
 
 use crate::protocol::{Request, Response, NODE_MAX};
-use crate::state::{BALLAST_MIB, HISTORY, MS_PER_ENTRY, SUBMIT};
+use crate::state::{BALLAST_MIB, ENTRY_BYTES, HISTORY, MS_PER_ENTRY, SUBMIT};
 use crate::{environment, Result};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::mpsc;
 use std::time::Duration;
 
 const PATIENCE: Duration = Duration::from_secs(10);
+/// A write gets one more second for each this many bytes of an entry.
+const BYTES_PER_S_MIN: usize = 4 << 20;
 
 /// Creates the replica unless the log has it, and responds to requests. Ends the process when stdin ends.
 pub fn serve_stdin(voters: u64) {
@@ -37,15 +39,13 @@ fn execute(words: &[&str]) -> Result<Option<Vec<u64>>> {
             environment::free_unused_memory();
             return Ok(Some(vec![0]));
         }
-        // The size of an entry follows from its number.
-        ["write", first, count, _bytes, clients] => {
-            let first: u64 = first.parse()?;
-            complete((first..first + count.parse::<u64>()?).map(Request::Write), clients.parse()?)?
+        ["write", first, count, bytes, clients] => {
+            write(first.parse()?, count.parse()?, bytes.parse()?, clients.parse()?)?
         }
         ["add", id, _address] => {
-            complete([Request::AddLearner(id.parse()?), Request::Promote(id.parse()?)], 1)?
+            complete([Request::AddLearner(id.parse()?), Request::Promote(id.parse()?)], 1, PATIENCE)?
         }
-        ["remove", id] => complete([Request::Remove(id.parse()?)], 1)?,
+        ["remove", id] => complete([Request::Remove(id.parse()?)], 1, PATIENCE)?,
         // The example shortens its log all the time, and makes a snapshot when a follower needs one.
         ["snapshot", ballast_mib] => BALLAST_MIB.store(ballast_mib.parse()?, Relaxed),
         ["disk", ms] => MS_PER_ENTRY.store(ms.parse()?, Relaxed),
@@ -63,10 +63,19 @@ fn status() -> Result<Vec<u64>> {
     Ok(vec![leads.into(), 0, HISTORY.lock().unwrap().len() as u64])
 }
 
+fn write(first: u64, count: u64, bytes: usize, clients: usize) -> Result<()> {
+    let request = |number| {
+        ENTRY_BYTES.lock().unwrap().insert(number, bytes);
+        Request::Write(number)
+    };
+    let patience = PATIENCE + Duration::from_secs((bytes / BYTES_PER_S_MIN) as u64);
+    complete((first..first + count).map(request), clients, patience)
+}
+
 /// Makes the requests, `clients` at a time. Fails unless each of them is done.
-fn complete(requests: impl IntoIterator<Item = Request>, clients: usize) -> Result<()> {
+fn complete(requests: impl IntoIterator<Item = Request>, clients: usize, patience: Duration) -> Result<()> {
     let (sender, responses) = mpsc::channel();
-    let await_one = || match responses.recv_timeout(PATIENCE)? {
+    let await_one = || match responses.recv_timeout(patience)? {
         Response::Done(_) => Result::Ok(()),
         other => Err(format!("{other:?}").into()),
     };

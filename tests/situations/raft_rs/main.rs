@@ -22,6 +22,7 @@ use std::path::Path;
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
 /// The example's election timeout is 10 to 20 ticks.
+const ELECTION_TICKS_MIN: u64 = 10;
 const TICK_MS: u64 = 60;
 
 extern "C" fn exit_at_once(_signal: libc::c_int) {
@@ -42,13 +43,14 @@ fn main() -> Result<()> {
             voters |= 1 << id.parse::<u64>()?;
         }
     }
+    let election_ms = env::var("MEMBER_ELECTION_MS").ok().map(|ms| ms.parse::<u64>()).transpose()?;
     std::thread::spawn(move || control::serve_stdin(voters));
     server::run(&server::Options {
         id: id.parse()?,
         nodes: env::var("MEMBER_NODES")?.split(',').map(str::parse).collect::<std::result::Result<_, _>>()?,
         network: if transport == "hawser" { network::Kind::Hawser } else { network::Kind::Grpc },
         wal: Some(Path::new(directory).join("wal")),
-        tick_ms: TICK_MS,
+        tick_ms: election_ms.map_or(TICK_MS, |ms| ms / ELECTION_TICKS_MIN),
         settings: environment::hawser_options(address),
     })
 }

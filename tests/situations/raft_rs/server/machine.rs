@@ -1,7 +1,7 @@
 //! A state machine that records the numbers of its entries, in the place of the example's counter.
 
 use crate::entries::{entry_of, number_of, read_snapshot, write_snapshot};
-use crate::state::{BALLAST_MIB, HISTORY, MS_PER_ENTRY};
+use crate::state::{BALLAST_MIB, ENTRY_BYTES, HISTORY, MS_PER_ENTRY};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
@@ -11,9 +11,10 @@ pub struct Machine;
 impl Machine {
     pub const ENTRIES_KEPT: usize = 256;
 
-    /// Returns the entry with this number. A number without a size stands for 64 bytes.
+    /// Returns the entry with this number.
     pub fn command(number: u64) -> Vec<u8> {
-        entry_of(number, Some((number >> 32) as usize).filter(|&bytes| bytes != 0).unwrap_or(64))
+        let bytes = ENTRY_BYTES.lock().unwrap().remove(&number);
+        entry_of(number, bytes.expect("a write has set the size"))
     }
 
     /// Waits like a slow disk does, which also stops the only thread of the example's Rafts.
