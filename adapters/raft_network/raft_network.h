@@ -264,11 +264,15 @@ class RaftNetwork : private RaftHandler {
     raft_network_internal::ViewStorage* const storage = sender_->NewStorage();
     MessageView view = Fields::ViewOf(message, &storage->entries);
     if (view.type == MessageType::kSnap) {
-      return snapshots_.Send(transport_.get(), Message(std::forward<Reference>(message)));
+      using Source = std::conditional_t<raft_network_internal::kHasSnapshotArena<Message>,
+                                        const Message&, Reference&&>;
+      return snapshots_.Send(transport_.get(), Message(static_cast<Source>(message)));
     }
-    if constexpr (std::is_same_v<Reference, Message>) {
-      if (raft_network_internal::EntryBytes(view) >= kLentBytesMin)
+    if constexpr (std::is_same_v<Reference, Message> &&
+                  raft_network_internal::kOwnsEntries<Message, Fields>) {
+      if (view.context.empty() && raft_network_internal::EntryBytes(view) >= kLentBytesMin) {
         return Lend(std::forward<Reference>(message));
+      }
     }
     const absl::Status status = Conversion::AddFurther(message, storage, &view);
     if (!status.ok()) return sender_->Refuse(view, status.message());

@@ -10,6 +10,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <memory_resource>
 #include <set>
 #include <string>
 #include <thread>
@@ -623,6 +624,46 @@ TEST(RaftNetworkTest, LargeEntriesOfAMovedMessageAreLentAndArrive) {
     ASSERT_EQ(message.entries.size(), 1u);
     EXPECT_EQ(message.entries[0].type, 9);
     EXPECT_TRUE(message.entries[0].data == data);
+  }
+}
+
+struct ArenaMessage {
+  struct Entry {
+    int type = 0;
+    uint64_t term = 1, index = 1;
+    std::pmr::vector<char> data;
+  };
+  struct Snapshot {
+    std::pmr::vector<char> data;
+    decltype(PlainMessage::snapshot.metadata) metadata;
+  };
+  int type = 3;
+  uint64_t to = 2, from = 1, term = 1, log_term = 0, index = 0, commit = 0, reject_hint = 0;
+  bool reject = false;
+  std::string context;
+  std::vector<Entry> entries;
+  Snapshot snapshot;
+};
+
+TEST(RaftNetworkTest, ArenaOfAMovedMessageCanBeUsedAgainAfterSend) {
+  constexpr size_t kBytes = 24 << 20;  // More than can leave inside Send.
+  Options options[] = {OptionsOf(1), OptionsOf(2)};
+  for (Options& each : options) each.message_bytes_max = 2 * kBytes;
+  Recorder<ArenaMessage> a(options[0]);
+  Recorder<ArenaMessage> b(options[1]);
+  Connect(&a.network, 1, &b.network, 2);
+  std::vector<char> memory(3 * kBytes);
+  std::pmr::monotonic_buffer_resource arena(memory.data(), memory.size());
+  ArenaMessage append;
+  append.entries.push_back({0, 1, 1, std::pmr::vector<char>(kBytes, 'x', &arena)});
+  a.network.Send(std::move(append));
+  a.network.Send(ArenaMessage{
+      7, 2, 1, 1, 0, 0, 0, 0, false, {}, {}, {std::pmr::vector<char>(kBytes, 'x', &arena), {}}});
+  std::fill(memory.begin(), memory.end(), 'y');
+  ASSERT_TRUE(b.DeliverUntil([&] { return b.messages.size() == 2; }));
+  for (const ArenaMessage& message : b.messages) {
+    const auto& data = message.entries.empty() ? message.snapshot.data : message.entries[0].data;
+    EXPECT_TRUE(data == std::pmr::vector<char>(kBytes, 'x')) << message.type;
   }
 }
 

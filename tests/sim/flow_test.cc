@@ -105,8 +105,9 @@ class FlowModel {
     heartbeat.commit = match_;
     leader_->Send(2, 0, heartbeat);
     if (random_.Percent(scenario_.report_percent)) leader_inbox_.unreachable = true;
-    if (random_.Percent(scenario_.cut_percent))
+    if (random_.Percent(scenario_.cut_percent)) {
       cluster_.network.Cut(FakeAddress(1), FakeAddress(2));
+    }
   }
 
   // Returns false if the leader must wait.

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <type_traits>
 #include <utility>
@@ -23,6 +24,32 @@ namespace hawser::raft_network_internal {
 template <typename Message>
 using DefaultFields =
     std::conditional_t<kIsProtobuf<Message>, ProtobufFields<Message>, PlainFields<Message>>;
+
+// Exists if a container allocates its elements on the heap, and not in an arena of its user.
+template <typename Container>
+using OnHeap = std::enable_if_t<std::is_same_v<typename Container::allocator_type,
+                                               std::allocator<typename Container::value_type>>>;
+
+template <typename Message>
+using EntriesOnHeap = std::void_t<OnHeap<decltype(Message::entries)>,
+                                  OnHeap<decltype(std::declval<Message>().entries.begin()->data)>>;
+
+template <typename Message>
+using SnapshotAllocator = typename decltype(std::declval<Message>().snapshot.data)::allocator_type;
+
+template <typename Message>
+using SnapshotOnHeap = OnHeap<decltype(std::declval<Message>().snapshot.data)>;
+
+// True if the entries in the view of a message are known to live as long as that message, wherever
+// it is moved. Protobuf copies a message that is moved out of its arena.
+template <typename Message, typename Fields>
+inline constexpr bool kOwnsEntries = kDetected<CommonViewOf, Fields, Message> &&
+                                     (kIsProtobuf<Message> || kDetected<EntriesOnHeap, Message>);
+
+// True if a moved message can leave the data of its snapshot in an arena.
+template <typename Message>
+inline constexpr bool kHasSnapshotArena =
+    kDetected<SnapshotAllocator, Message> && !kDetected<SnapshotOnHeap, Message>;
 
 template <typename Fields, typename Message>
 using GetFurtherResult = decltype(Fields::GetFurther(std::declval<const Message&>(), MessageType(),
