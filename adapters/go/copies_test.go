@@ -36,8 +36,9 @@ func pausesDuring(source []byte, duplicate func() []byte) int {
 }
 
 // callWithRecord converts memory to a type of C, which a test cannot name.
-func callWithRecord[Record any](function func(*Record) *Envelope, memory []byte) *Envelope {
-	return function((*Record)(unsafe.Pointer(&memory[0])))
+func callWithRecord[Record any](function func(*Record) (*Envelope, []*Entry), memory []byte) *Envelope {
+	e, _ := function((*Record)(unsafe.Pointer(&memory[0])))
+	return e
 }
 
 func TestReceivedMessageCopiesOnlyItsDataAndOutlivesItsRecord(t *testing.T) {
@@ -74,7 +75,7 @@ func TestCopyOfLargeEntryDoesNotDelayGarbageCollector(t *testing.T) {
 	address := binary.NativeEndian.AppendUint64(nil, uint64(uintptr(unsafe.Pointer(&source[0]))))
 	for name, duplicate := range map[string]func() []byte{
 		"received at an address": func() []byte {
-			return (&reader{record: address}).dataAtAddress(copiedBytes)
+			return cloned((&reader{record: address}).dataAtAddress(copiedBytes))
 		},
 		"received in a record": func() []byte { return (&reader{record: source}).data(copiedBytes) },
 		"sent": func() []byte {

@@ -92,7 +92,8 @@ type Options struct {
 // must not block, for example in Call. Functions can be nil, and can call Node.Close. A panic in a
 // function ends the program. runtime.Goexit, which testing.T.Fatal calls, stops the node.
 type Handler struct {
-	// Envelope handles a message. The envelope and its data belong to the handler.
+	// Envelope handles a message. The envelope and its data belong to the handler. While a large
+	// entry is copied, later heartbeats, votes, responses and calls of its node can overtake it.
 	Envelope func(e *Envelope)
 	// Endpoints handle the calls of other nodes, by name. If a call has content, Request.File is a
 	// complete file. A name has at most 64 bytes, and no comma, NUL or line break.
@@ -159,6 +160,9 @@ type Node struct {
 	handler       Handler      // Only the event loop uses it.
 	loopGoroutine atomic.Value // The currentGoroutine of the event loop.
 
+	backlogs     map[uint64]*backlog // By peer. Only the event loop uses it.
+	backlogBytes int                 // What waits behind large entries. Only the event loop uses it.
+
 	// Held from the start of a snapshot until it is in snapshots, where its result must find it.
 	startingSnapshot sync.Mutex
 
@@ -183,6 +187,7 @@ func New(options Options, handler Handler) (*Node, error) {
 		ended:     make(chan struct{}),
 		dialer:    options.Dial,
 		relays:    relays{closing: make(chan struct{})},
+		backlogs:  map[uint64]*backlog{},
 		calls:     map[uint64]*Call{},
 		snapshots: map[uint64]*snapshotTransfer{},
 		connected: map[uint64]bool{},

@@ -77,6 +77,9 @@ func (n *Node) run(p *poller) {
 		for {
 			r := C.turn(n.c)
 			if r.bytes < 0 {
+				for peer, b := range n.backlogs {
+					n.finishBacklog(peer, b)
+				}
 				return true
 			}
 			p.records = unsafe.Slice((*byte)(r.first), r.bytes)
@@ -95,24 +98,37 @@ func (n *Node) run(p *poller) {
 	n.release(p)
 }
 
-// handleBorrowed handles the records of the poller.
+// handleBorrowed handles the records of the poller, which are valid until the next turn, and those that
+// have waited for a copy.
 func (n *Node) handleBorrowed(p *poller) {
 	for len(p.records) > 0 {
 		record := (*C.hawser_record)(unsafe.Pointer(&p.records[0]))
 		p.records = p.records[record.bytes:]
-		n.handle(record)
+		if record.kind != C.HAWSER_MESSAGE {
+			n.receiveOther(record)
+		} else if n.handler.Envelope != nil {
+			n.receiveMessage(record)
+		}
+	}
+	if len(n.backlogs) > 0 { // Even an empty range has a cost.
+		for peer, b := range n.backlogs {
+			n.handleBacklog(peer, b)
+		}
 	}
 }
 
-// handle handles a record in memory of the library, which is valid until the next turn.
-func (n *Node) handle(record *C.hawser_record) {
+func (n *Node) handleMessage(e *Envelope) {
+	if n.handler.Envelope != nil {
+		n.handler.Envelope(e)
+	}
+}
+
+// handleOther handles a record that is not a message.
+func (n *Node) handleOther(record *C.hawser_record) {
 	switch record.kind {
-	case C.HAWSER_MESSAGE:
-		if n.handler.Envelope != nil {
-			n.handler.Envelope(readEnvelope(record))
-		}
 	case C.HAWSER_SNAPSHOT_FILE:
-		n.handleSnapshot(readEnvelope(record))
+		e, _ := readEnvelope(record) // A snapshot has no entries at an address.
+		n.handleSnapshot(e)
 	case C.HAWSER_CALL, C.HAWSER_CONTENT_CALL, C.HAWSER_RESPONSE:
 		n.handleCall(record)
 	default:
@@ -134,8 +150,11 @@ func (n *Node) handleSnapshot(e *Envelope) {
 func (n *Node) handleCall(record *C.hawser_record) {
 	header := (*C.hawser_call)(unsafe.Pointer(record))
 	name := unsafe.Slice((*byte)(unsafe.Add(unsafe.Pointer(header), unsafe.Sizeof(*header))), header.endpoint_bytes)
-	data := append([]byte(nil), unsafe.Slice((*byte)(unsafe.Add(unsafe.Pointer(header),
-		int(unsafe.Sizeof(*header))+padded(len(name)))), header.data_bytes)...)
+	var data []byte
+	if header.data_bytes > 0 {
+		data = cloned(unsafe.Slice((*byte)(unsafe.Add(unsafe.Pointer(header),
+			int(unsafe.Sizeof(*header))+padded(len(name)))), header.data_bytes))
+	}
 	if record.kind == C.HAWSER_RESPONSE {
 		n.handleResponse(header, data)
 		return

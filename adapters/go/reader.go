@@ -15,22 +15,24 @@ const (
 	madvisePopulateWrite = 23 // MADV_POPULATE_WRITE of Linux 5.14.
 )
 
-// reader reads a record in memory of the library, which is valid only until the next turn. Nothing
-// that it returns, except with next, refers to that memory.
+// reader reads a record in memory of the library, which is valid only until the next turn. Only
+// the results of next and the entries in lent refer to that memory.
 type reader struct {
 	record []byte
 	used   int
-	tail   []byte // A copy of the end of the record, from its first data on. Nil before that.
+	tail   []byte   // A copy of the end of the record, from its first data on. Nil before that.
+	lent   []*Entry // The large entries, whose data is not copied.
 }
 
-// readEnvelope returns a copy of the message in a record, with all its fields.
-func readEnvelope(record *C.hawser_record) *Envelope {
+// readEnvelope returns a copy of the message in a record, with all its fields. The data of the entries
+// in lent is still the library's, and the caller must pass them to Node.startCopy.
+func readEnvelope(record *C.hawser_record) (e *Envelope, lent []*Entry) {
 	r := reader{record: unsafe.Slice((*byte)(unsafe.Pointer(record)), record.bytes)}
 	header := next[C.hawser_message](&r)
 	e, entries := newEnvelope(int(header.entries))
 	e.Node, e.Group = uint64(record.node), uint64(record.group)
 	for i := range entries {
-		entries[i] = r.entry()
+		r.readEntry(&entries[i])
 	}
 	e.Message = Message{
 		Type: uint32(header._type), Reject: header.reject != 0, To: uint64(header.to),
@@ -42,7 +44,7 @@ func readEnvelope(record *C.hawser_record) *Envelope {
 	e.Message.Metadata = r.data(header.metadata_bytes)
 	e.Message.Snapshot = r.data(header.snapshot_bytes)
 	r.unknownFields(&e.Unknown, len(entries))
-	return e
+	return e, r.lent
 }
 
 // newEnvelope returns an empty envelope and room for its entries. A single entry needs no allocation
@@ -82,22 +84,25 @@ func (r *reader) data(bytes C.uint32_t) []byte {
 	return r.tail[begin:end:end]
 }
 
-// dataAtAddress returns a copy of data of which the record has only the address.
+// dataAtAddress returns data of which the record has only the address, without a copy.
 func (r *reader) dataAtAddress(bytes C.uint32_t) []byte {
 	first := *(**byte)(unsafe.Pointer(next[uint64](r)))
-	return cloned(unsafe.Slice(first, bytes))
+	return unsafe.Slice(first, bytes)
 }
 
-func (r *reader) entry() Entry {
+func (r *reader) readEntry(e *Entry) {
 	header := next[C.hawser_entry](r)
-	e := Entry{Term: uint64(header.term), Index: uint64(header.index),
+	*e = Entry{Term: uint64(header.term), Index: uint64(header.index),
 		Type: uint32(header._type &^ C.HAWSER_AT_ADDRESS)}
-	if header._type&C.HAWSER_AT_ADDRESS != 0 {
-		e.Data = r.dataAtAddress(header.data_bytes)
-	} else {
+	switch {
+	case header._type&C.HAWSER_AT_ADDRESS == 0:
 		e.Data = r.data(header.data_bytes)
+	case header.data_bytes < C.HAWSER_ADOPT_BYTES_MIN:
+		e.Data = cloned(r.dataAtAddress(header.data_bytes))
+	default:
+		e.Data = r.dataAtAddress(header.data_bytes)
+		r.lent = append(r.lent, e)
 	}
-	return e
 }
 
 // unknownFields reads the rest of a message that has so many entries.
@@ -128,8 +133,15 @@ func cloned(borrowed []byte) []byte {
 		return data
 	}
 	data := make([]byte, len(borrowed))
-	// Without this call, which older kernels refuse, the copy causes a fault for each new page.
-	_ = syscall.Madvise(data, madvisePopulateWrite)
-	copyInSteps(data, borrowed)
+	for begin := 0; begin < len(data); begin += copyStepBytes {
+		step := data[begin:]
+		if len(step) > copyStepBytes {
+			step = step[:copyStepBytes]
+		}
+		// Without this call, which older kernels refuse, the copy causes a fault for each new page.
+		// No other thread can map memory during the call, so it covers only one step.
+		_ = syscall.Madvise(step, madvisePopulateWrite)
+		copyStep(step, borrowed[begin:])
+	}
 	return data
 }
