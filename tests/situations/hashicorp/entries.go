@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"os"
+	"runtime"
 	"sync/atomic"
 )
 
@@ -38,6 +39,10 @@ var pattern = func() []byte {
 
 // fillerOf returns the 1 MiB that begin at the byte at of an entry.
 func fillerOf(number uint64, at int) []byte {
+	if at > mib {
+		// Go cannot preempt a loop of copies, so the garbage collector would stop the heartbeats.
+		runtime.Gosched()
+	}
 	return pattern[(number*40503+uint64(at))%fillerStarts:][:mib]
 }
 

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"bufio"
 	"bytes"
 	"encoding/binary"
 	"os"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -16,6 +18,8 @@ import (
 type store struct {
 	*raft.InmemStore
 	journal    *os.File
+	writing    sync.Mutex
+	buffer     *bufio.Writer // Of journal. writing guards it.
 	snapshots  raft.SnapshotStore
 	raft       atomic.Pointer[raft.Raft]
 	msPerEntry atomic.Uint64
@@ -41,6 +45,7 @@ func openStore(path string, snapshots raft.SnapshotStore) *store {
 		InmemStore: raft.NewInmemStore(),
 		journal:    must(os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)),
 	}
+	s.buffer = bufio.NewWriterSize(s.journal, mib)
 	journal := must(os.ReadFile(path))
 	rest := journal
 	for len(rest) >= numberBytes {
@@ -70,11 +75,28 @@ func (s *store) apply(c change) error {
 	return s.InmemStore.StoreLogs(c.Entries)
 }
 
+// byteCount is a writer that only counts.
+type byteCount uint64
+
+func (n *byteCount) Write(data []byte) (int, error) {
+	*n += byteCount(len(data))
+	return len(data), nil
+}
+
+// write adds a change to the journal without a copy of its large entries. Go cannot preempt a copy,
+// so the garbage collector would stop the heartbeats until its end.
+func (s *store) write(c change) {
+	var length byteCount
+	check(codec.NewEncoder(&length, &msgpack).Encode(c))
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	must(s.buffer.Write(binary.LittleEndian.AppendUint64(nil, uint64(length))))
+	check(codec.NewEncoder(s.buffer, &msgpack).Encode(c))
+	check(s.buffer.Flush())
+}
+
 func (s *store) record(c change) error {
-	var encoded []byte
-	check(codec.NewEncoderBytes(&encoded, &msgpack).Encode(c))
-	length := binary.LittleEndian.AppendUint64(nil, uint64(len(encoded)))
-	must(s.journal.Write(append(length, encoded...)))
+	s.write(c)
 	if isDurable {
 		check(s.journal.Sync())
 	}
