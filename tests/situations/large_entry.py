@@ -17,7 +17,7 @@ from driver.card import Card
 from driver.cluster import MEMBERS, Cluster
 from driver.faults import MIB
 from driver.member import Member, Program
-from waiting import Broken, expect, until
+from waiting import Broken, NotYet, expect, until
 
 WRITE_TIMEOUT_S = 180
 
@@ -82,7 +82,7 @@ def main() -> int:
                 cluster.settle()
                 operator_view.await_link(cluster, "LINK_RDMA")
             print(commit(cluster, arguments.mib * MIB, card if arguments.link == "cut" else None))
-        except Broken as broken:
+        except (Broken, NotYet) as broken:
             print(f"FAILED: {broken}")
             cluster.print_logs()
             return 1
