@@ -31,6 +31,9 @@ class MatchedLog {
 
   // Must be true while libraft receives a snapshot, to which it responds with the right index.
   void set_receives_snapshot(bool value) { receives_snapshot_ = value; }
+  // Must be true while libraft receives a MsgHeartbeat, whose response confirms no entry. A leader
+  // that probes would continue at the confirmed index, with a snapshot if it has compacted that.
+  void set_receives_heartbeat(bool value) { receives_heartbeat_ = value; }
 
   // Corrects a result that `follower` sends. Its snapshot is committed, so every leader has that.
   void Limit(const raft& follower, raft_append_entries_result* result) {
@@ -41,7 +44,7 @@ class MatchedLog {
       return;
     }
     const raft_index matched = result->term == term_ ? index_ : 0;
-    const raft_index limit = std::max(matched, SnapshotIndexOf(follower));
+    const raft_index limit = receives_heartbeat_ ? 0 : std::max(matched, SnapshotIndexOf(follower));
     result->last_log_index = std::min(result->last_log_index, limit);
 #endif
   }
@@ -51,6 +54,7 @@ class MatchedLog {
   raft_index index_ = 0;
   raft_index index_before_ = 0;  // The value of `index_` before the last append.
   bool receives_snapshot_ = false;
+  bool receives_heartbeat_ = false;
 };
 
 }  // namespace hawser::libraft

@@ -506,7 +506,12 @@ void ServerNetwork::Receive(NodeId from, GroupId group, const MessageView& view)
   MemoryCharge charge;
   if (has_failed() || !ReadWithinMemory(from, group, view, &message, &charge)) return;
   received_ = true;
-  if (message.type == RAFT_IO_APPEND_ENTRIES) return ReceiveAppend(&message, std::move(charge));
+  if (message.type == RAFT_IO_APPEND_ENTRIES) {
+    matched_log_.set_receives_heartbeat(view.type == MessageType::kHeartbeat);
+    ReceiveAppend(&message, std::move(charge));
+    matched_log_.set_receives_heartbeat(false);
+    return;
+  }
   if (message.type != RAFT_IO_APPEND_ENTRIES_RESULT) return receive_(io_, &message);
   // libraft must learn that an append was cut before it gets the result, or it waits for a timer.
   requests_.Fire();
