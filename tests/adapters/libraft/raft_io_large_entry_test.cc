@@ -4,9 +4,11 @@
 #include <cstdlib>
 #include <string>
 
+#include "absl/base/config.h"
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
 #include "tests/adapters/libraft/scripted_server.h"
+#include "tests/support/address_space_limit.h"
 
 #ifndef HAWSER_LIBRAFT_0_22
 
@@ -115,6 +117,24 @@ TEST_F(RaftIoLargeEntryTest, UrgentHeartbeatIsAnEmptyAppendUnlessItsTermHasEnded
   EXPECT_EQ(append.n_entries, 0u);
 }
 
+TEST_F(RaftIoLargeEntryTest, ResponseToUrgentHeartbeatDoesNotConfirmTheSnapshot) {
+  StartWithLimit(1 << 20);
+  server_.log.snapshot.last_index = 7;
+  on_receive_ = [&] {
+    raft_message response = Message(RAFT_IO_APPEND_ENTRIES_RESULT);
+    response.append_entries_result = {5, /*rejected=*/0, /*last_log_index=*/9};
+    Send(response);
+  };
+  const auto confirmed_after = [&](MessageType type) {
+    peer_raft_.messages.clear();
+    SendOfPeer(type, 5, /*index=*/0);
+    EXPECT_TRUE(RunUntil([&] { return !peer_raft_.messages.empty(); }));
+    return peer_raft_.messages.at(0).index;
+  };
+  EXPECT_EQ(confirmed_after(MessageType::kHeartbeat), 0u);
+  EXPECT_EQ(confirmed_after(MessageType::kApp), 7u);
+}
+
 TEST_F(RaftIoLargeEntryTest, ReceivedAppendWithoutMemoryIsHeartbeat) {
   StartWithLimit(1 << 20);
   const SmallHeap heap(150'000);
@@ -128,6 +148,23 @@ TEST_F(RaftIoLargeEntryTest, ReceivedAppendWithoutMemoryIsHeartbeat) {
   EXPECT_EQ(received_[0].message.append_entries.n_entries, 0u);
   EXPECT_EQ(received_[0].message.append_entries.leader_commit, 7u);
 }
+
+// Sanitizers end the process when an allocation fails.
+#if !defined(ABSL_HAVE_ADDRESS_SANITIZER) && !defined(ABSL_HAVE_THREAD_SANITIZER)
+TEST_F(RaftIoLargeEntryTest, EntryOfBatchIsRefusedWithoutMemoryForItsCopy) {
+  StartWithLimit(256 << 20);
+  Lead(kPipelineState);
+  std::string batch(128 << 20, 'e');
+  entries_[0].batch = batch.data();
+  entries_[0].buf = {batch.data(), batch.size()};
+  const int* const status = [&] {
+    const AddressSpaceLimit limit(batch.size() / 2);
+    return SendAppend();
+  }();
+  EXPECT_EQ(Await(status), RAFT_NOCONNECTION);
+  EXPECT_TRUE(Logged("out of memory while copying entries"));
+}
+#endif
 
 }  // namespace
 }  // namespace hawser::libraft

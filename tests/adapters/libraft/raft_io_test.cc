@@ -271,7 +271,7 @@ TEST_F(RaftIoTest, MessagesArriveWithoutTicksAndTheirCallbacksReportSuccess) {
 TEST_F(RaftIoTest, CutAppendIsAnErrorUnlessTheFollowerIsProbed) {
   c_options_.append_bytes_max = 2500;
   ASSERT_EQ(InitInC(), 0);
-  Start();
+  Start(kNoTicksMs);
   Lead(kPipelineState);
   EXPECT_EQ(Await(Send(Append(3))), RAFT_NOCONNECTION);
   Lead(kProbeState);
@@ -295,7 +295,7 @@ TEST_F(RaftIoTest, AppendIsRefusedAndCountedWhileTheQueueIsFull) {
 }
 
 TEST_F(RaftIoTest, RepeatedProbeIsDroppedOnlyWhileTheFirstOneWaits) {
-  Start();
+  Start(kNoTicksMs);
   Lead(kProbeState);
   std::vector<uint64_t> arrived;
   for (const std::vector<raft_index>& probes : {std::vector<raft_index>{7, 7, 7, 6, 6}, {6, 5}}) {
@@ -320,7 +320,7 @@ TEST_F(RaftIoTest, EntriesOfBatchAreNotLentAndStillFillTheQueue) {
   entries_[0] = {1, RAFT_COMMAND, {&batch[0], 300'000}, &batch[0]};
   entries_[1] = {1, RAFT_COMMAND, {&batch[300'000], 300'000}, &batch[0]};
   options_.append_queue_bytes_max = 1'000'000;
-  Start();
+  Start(kNoTicksMs);
   Lead(kPipelineState);
   const int* const statuses[] = {Send(Append(2)), Send(Append(2))};
   batch.assign(batch.size(), '#');
