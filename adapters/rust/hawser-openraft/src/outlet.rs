@@ -91,6 +91,11 @@ impl Outlet {
         }
     }
 
+    /// Drops the last part if it is a large entry that has not been sent. Returns true if so.
+    pub(crate) fn drop_waiting_entry(&mut self) -> bool {
+        self.large.take_if(|large| matches!(large, Large::Encoding(_))).is_some()
+    }
+
     /// Returns the next outcome of the `open` parts. A confirmation covers the earlier parts.
     pub(crate) fn poll(&mut self, context: &mut Context, open: usize) -> Poll<Outcome> {
         let outcome = self.inbox.poll(context);

@@ -117,6 +117,10 @@ impl<C: RaftTypeConfig> Pipeline<C> {
     fn leave_backlog(self) {
         let Pipeline { mut outlet, open, share, stalls, silence, .. } = self;
         let mut ends = Vec::from_iter(open.iter().map(|part| index_of::<C>(&part.last)));
+        // The snapshot that follows would wait behind the entry.
+        if outlet.drop_waiting_entry() {
+            ends.pop();
+        }
         stalls.begin(silence, outlet.patience(), async move {
             while !ends.is_empty() {
                 match std::future::poll_fn(|context| outlet.poll(context, ends.len())).await {

@@ -10,7 +10,7 @@ use openraft_memstore::ClientRequest;
 
 const LIMIT: usize = 1 << 20;
 /// An entry of this size is encoded and decoded on another thread.
-const LARGE: usize = 33 << 20;
+pub const LARGE: usize = 33 << 20;
 
 fn request_of(bytes: usize) -> ClientRequest {
     let status = "0123456".repeat(bytes / 7) + &"x".repeat(bytes % 7);

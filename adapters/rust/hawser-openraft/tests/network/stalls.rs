@@ -2,11 +2,11 @@
 
 use crate::appends::{append, client_of, ended, id, last_result, send, Network, Played};
 use crate::cluster::{config, purge_log, server, server_with, start, write, MemRaft, Server, PATIENCE};
-use crate::large_entries::append_with;
+use crate::large_entries::{append_with, LARGE};
 use crate::programs::lead;
 use futures::{FutureExt, StreamExt};
 use hawser::{Lane, Options};
-use openraft::{Config, RaftNetworkFactory};
+use openraft::{Config, EntryPayload, RaftNetworkFactory};
 use openraft_memstore::{ClientRequest, TypeConfig};
 use std::sync::mpsc;
 use std::time::Duration;
@@ -89,6 +89,24 @@ async fn slow_follower_gets_no_copies_and_then_time_to_confirm() {
     assert!(tokio::time::timeout(Duration::from_millis(4500), results.next()).await.is_err());
     slow.confirm(&second);
     assert_eq!(ended(results.next()).await, Some(Ok(Ok(Some(id(6))))));
+}
+
+#[tokio::test]
+async fn large_entry_that_waits_is_not_sent_after_its_stream_has_stalled() {
+    let leader = server(1).await;
+    lead(&leader).await;
+    purge_log(&leader, write(&leader, 10).await).await;
+    let mut client = client_of(&leader.network, 2).await;
+    let mut slow = Played::new(&leader.network, 2, "openraft.hello");
+    let mut both = append_with(5..7, LARGE);
+    both.entries[0].payload = EntryPayload::Blank;
+    let mut results = send(&mut client, vec![both]).await;
+    let first = slow.receive(&mut results).await;
+    assert!(ended(results.next()).await.unwrap().is_err());
+    drop(results);
+    slow.confirm(&first);
+    let mut results = send(&mut client, vec![append(11..12, None)]).await;
+    assert_eq!(slow.receive(&mut results).await.index, 11);
 }
 
 #[tokio::test]
