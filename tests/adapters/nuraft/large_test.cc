@@ -127,6 +127,25 @@ TEST_F(NuRaftLargeTest, RequestsAndResponsesOfAStreamKeepTheirOrder) {
   EXPECT_EQ(expected, responses_);
 }
 
+TEST_F(NuRaftLargeTest, AppendsThatWaitForAFailedOneAreNotSent) {
+  StartPair();
+  nodes_[2].receiving.SetClosed(true);
+  const ptr<nuraft::rpc_client> client = NewClient();
+  // A snapshot object travels alone. This one names another sender.
+  auto wrong =
+      std::make_shared<nuraft::req_msg>(1, nuraft::install_snapshot_request, 3, 2, 1, 1, 0);
+  auto first = Send(client, MakeAppend(1, 8));
+  auto second = Send(client, wrong);
+  auto third = Send(client, MakeAppend(2, 8));
+  auto fourth = Send(client, MakeAppend(3, 8));
+  nodes_[2].receiving.SetClosed(false);
+  EXPECT_EQ("3", first.get());
+  EXPECT_EQ(0u, second.get().find("permission_denied"));
+  EXPECT_EQ("not_sent: an earlier request has failed", third.get());
+  EXPECT_EQ("not_sent: an earlier request has failed", fourth.get());
+  EXPECT_EQ("4", Send(client, MakeAppend(2, 8)).get());
+}
+
 // Lets a leader commit only up to `index_max`.
 class LimitedMachine final : public GeneratedMachine {
  public:
@@ -143,7 +162,7 @@ class NuRaftReplacedClientTest : public NuRaftLargeTest {
  protected:
   nuraft::raft_server& leader() { return *At(1, 1).raft; }
 
-  // Appends two entries, which wait for the disk of server 3, and commits neither.
+  // Appends entries, which wait for the disk of server 3, and commits none.
   void StartSlowAppend() {
     machine_->object_bytes = At(3, 1).machine->object_bytes = 8;
     At(1, 1).machine = machine_;
@@ -154,7 +173,10 @@ class NuRaftReplacedClientTest : public NuRaftLargeTest {
     leader().update_params(params);
     machine_->index_max = leader().get_last_log_idx();
     At(3, 1).state->log->writes.SetClosed(true);
-    leader().append_entries({Generate(3 << 20), Generate(8)});
+    // NuRaft goes back by one entry for each rejection, also for those of replaced clients.
+    std::vector<ptr<nuraft::buffer>> entries = {Generate(3 << 20)};
+    while (entries.size() < 10) entries.push_back(Generate(8));
+    leader().append_entries(entries);
     ASSERT_TRUE(Until([&] {
       return At(3, 1).state->log->writes.waiting() > 0 &&
              leader().get_peer_info(2).last_log_idx_ > machine_->index_max;
@@ -187,7 +209,7 @@ TEST_F(NuRaftReplacedClientTest, NoSnapshotFollowsFiftyHeartbeatsWithoutARespons
 
 TEST_F(NuRaftReplacedClientTest, NoSnapshotFollowsARefusalInAStream) {
   nodes_[1].options.memory_bytes_max = 128 << 20;
-  params_.with_hb_interval(20).max_log_gap_in_stream_ = 10;
+  params_.with_hb_interval(20).max_log_gap_in_stream_ = 100;
   ASSERT_NO_FATAL_FAILURE(StartSlowAppend());
   std::vector<MemoryCharge> charges;
   Transport* const transport = nodes_[1].transport->transport();
@@ -199,6 +221,20 @@ TEST_F(NuRaftReplacedClientTest, NoSnapshotFollowsARefusalInAStream) {
   ASSERT_NO_FATAL_FAILURE(CompactDuringAppend());
   charges.clear();
   EXPECT_TRUE(CatchesUpWithoutSnapshot());
+}
+
+TEST_F(NuRaftLargeTest, SnapshotArrivesAfterABackgroundReadThatOutlastsItsClient) {
+  params_.with_hb_interval(20).use_bg_thread_for_snapshot_io_ = true;
+  GeneratedMachine& machine = *At(1, 1).machine;
+  machine.objects = 1;
+  machine.read_ms = 2000;  // NuRaft replaces a client after 50 heartbeats.
+  StartGroups(1, 1, {2, 1});
+  Compact(1);
+  Start(3, 1);
+  ASSERT_TRUE(Until([&] { return machine.open_cursors > 0; }));
+  EXPECT_TRUE(Write(1, 8) && CatchesUp(3, 1));
+  EXPECT_EQ(1, At(3, 1).machine->snapshots_applied);
+  EXPECT_TRUE(Until([&] { return machine.open_cursors == 0; }));
 }
 
 TEST_F(NuRaftLargeTest, StreamContinuesAfterASnapshot) {
