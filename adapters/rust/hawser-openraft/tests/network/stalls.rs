@@ -93,7 +93,7 @@ async fn slow_follower_gets_no_copies_and_then_time_to_confirm() {
 
 #[tokio::test]
 async fn large_entry_that_waits_is_not_sent_after_its_stream_has_stalled() {
-    let leader = server(1).await;
+    let leader = start(1, Network::new(Options::new(1, "test")).unwrap(), config()).await;
     lead(&leader).await;
     purge_log(&leader, write(&leader, 10).await).await;
     let mut client = client_of(&leader.network, 2).await;
