@@ -15,8 +15,8 @@ const backlogShare = 8
 // backlog has the records of one peer that the handler has not got yet. Only the event loop uses it.
 type backlog struct {
 	waiting []delayed
-	// True if the link or the process of the peer has changed. No later record may overtake that report.
-	holdsAll bool
+	// How many of them report a change of the peer's link or process. No record may overtake those.
+	reports int
 }
 
 // delayed is a record of a backlog.
@@ -50,7 +50,7 @@ func reportsChange(record *C.hawser_record) bool {
 func (n *Node) receiveMessage(record *C.hawser_record) {
 	e, lent := readEnvelope(record)
 	b := n.backlogs[e.Node]
-	if lent == nil && (b == nil || isUrgent(e.Message.Type) && !b.holdsAll) {
+	if lent == nil && (b == nil || isUrgent(e.Message.Type) && b.reports == 0) {
 		n.handleMessage(e)
 		return
 	}
@@ -62,15 +62,21 @@ func (n *Node) receiveMessage(record *C.hawser_record) {
 // content can be a snapshot, which not every Raft accepts before earlier appends.
 func (n *Node) receiveOther(record *C.hawser_record) {
 	b := n.backlogs[uint64(record.node)]
-	if b != nil && reportsChange(record) {
-		b.holdsAll = true
+	isReport := reportsChange(record)
+	if b != nil && isReport {
+		b.reports++
 	}
-	if b == nil || !b.holdsAll && record.kind != C.HAWSER_CONTENT_CALL {
+	if b == nil || b.reports == 0 && record.kind != C.HAWSER_CONTENT_CALL {
 		n.handleOther(record)
 		return
 	}
 	kept := cloned(unsafe.Slice((*byte)(unsafe.Pointer(record)), record.bytes))
-	handle := func() { n.handleOther((*C.hawser_record)(unsafe.Pointer(&kept[0]))) }
+	handle := func() {
+		if isReport {
+			b.reports--
+		}
+		n.handleOther((*C.hawser_record)(unsafe.Pointer(&kept[0])))
+	}
 	n.delay(uint64(record.node), delayed{handle, nil, len(kept)})
 }
 

@@ -93,7 +93,7 @@ type Options struct {
 // function ends the program. runtime.Goexit, which testing.T.Fatal calls, stops the node.
 type Handler struct {
 	// Envelope handles a message. The envelope and its data belong to the handler. While a large
-	// entry is copied, later heartbeats, votes, responses and calls of its node can overtake it.
+	// entry is copied, later heartbeats, votes, responses, calls and snapshots of its node can overtake it.
 	Envelope func(e *Envelope)
 	// Endpoints handle the calls of other nodes, by name. If a call has content, Request.File is a
 	// complete file. A name has at most 64 bytes, and no comma, NUL or line break.

@@ -449,6 +449,22 @@ fn value_that_asks_can_have_hash_tables_and_unread_fields() {
 }
 
 #[test]
+fn value_that_asks_can_write_a_hash_table_as_a_list() {
+    #[derive(Debug, PartialEq, Deserialize)]
+    struct Listed(HashSet<u32>);
+    impl Serialize for Listed {
+        fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+            Vec::from_iter(&self.0).serialize(serializer)
+        }
+    }
+    for count in [2, 3, 30] {
+        for _ in 0..20 {
+            expect_plain(Asks(Listed(HashSet::from_iter(0..count))));
+        }
+    }
+}
+
+#[test]
 fn lost_some_is_refused_beside_a_value_without_a_human_readable_form() {
     #[derive(Deserialize)]
     struct OnlyBinary(u8);

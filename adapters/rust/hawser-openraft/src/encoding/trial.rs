@@ -2,9 +2,12 @@
 
 use super::census::{differences, Doubt, Field, Part};
 use super::writer::{binary_parts, count_somes_of_nil, write_exact, Exact};
-use super::{decode_first, Value};
+use super::{decode_first, Value, EXACT};
 use std::collections::BTreeSet;
 use std::io;
+
+/// A small hash table can have the same order in several decoded copies by chance.
+const DECODINGS_MAX: usize = 32;
 
 /// The parts that differ between a value and its decoded copy, or the reason why there is no copy.
 type Changes = io::Result<Vec<Part>>;
@@ -52,19 +55,41 @@ pub(super) fn better_form<T: Value>(value: &T, plain: &[u8]) -> io::Result<Optio
 fn changes<T: Value>(value: &T, sent: &Exact, bytes: &[u8]) -> Changes {
     let copy = decode_first::<T>(bytes)?;
     let arrived = write_exact(&copy, &BTreeSet::new(), None)?;
-    Ok([differences(&sent.parts, &arrived.parts), binary_changes(value, &copy)?].concat())
+    Ok([differences(&sent.parts, &arrived.parts), binary_changes(value, &copy, bytes)?].concat())
 }
 
-/// Returns the parts whose binary form differs in `copy`, except for those that differ each time they are written.
-fn binary_changes<T: Value>(value: &T, copy: &T) -> Changes {
-    let sent = binary_parts(value)?;
-    let mut changed = differences(&sent, &binary_parts(copy)?);
-    if !changed.is_empty() {
-        let unsteady = differences(&sent, &binary_parts(value)?);
+/// Returns the parts whose binary form differs in `copy`, which was decoded from `bytes`. Leaves out those that
+/// differ each time they are written or decoded, as a ciphertext or the order of a hash table does.
+fn binary_changes<T: Value>(value: &T, copy: &T, bytes: &[u8]) -> Changes {
+    let (sent, arrived) = (binary_parts(value)?, binary_parts(copy)?);
+    let mut changed = differences(&sent, &arrived);
+    // The plain form carries the binary form itself, so only the type's own decoding can reorder it.
+    let is_plain = bytes.first() != Some(&EXACT);
+    if changed.is_empty() || (is_plain && differences(&unordered(&sent), &unordered(&arrived)).is_empty()) {
+        return Ok(Vec::new());
+    }
+    let mut unsteady = differences(&sent, &binary_parts(value)?);
+    for _ in 0..DECODINGS_MAX {
+        unsteady.extend(differences(&arrived, &binary_parts(&decode_first::<T>(bytes)?)?));
         let places = BTreeSet::from_iter(unsteady.iter().map(Part::place));
         changed.retain(|part| !places.contains(&part.place()));
+        if changed.is_empty() {
+            break;
+        }
     }
     Ok(changed)
+}
+
+/// Returns binary parts without the order of their bytes.
+fn unordered(parts: &[Part]) -> Vec<Part> {
+    let mut parts = parts.to_vec();
+    for part in &mut parts {
+        if let Doubt::Binary { position, bytes } = &mut part.doubt {
+            *position = 0;
+            bytes.sort_unstable();
+        }
+    }
+    parts
 }
 
 /// Fails unless each changed part is in a field that the type does not read.
