@@ -118,11 +118,15 @@ class ReplicatedLogTest(unittest.TestCase):
 
     def test_line_above_the_limit_is_refused_and_stops_no_other(self) -> None:
         self.start(1)
-        self.start(2)
+        # The followers announce a third of their memory as their limit.
+        self.launcher = ["env", "MALLOC_ARENA_MAX=1", "prlimit", f"--as={750 << 20}"]
+        for node in (2, 3):
+            self.start(node)
+            self.wait_for(1, f"node {node}: grpc")
         print("x" * (256 << 20), file=self.nodes[1].stdin)
         self.propose(10)
         self.wait_for(1, "refused: the line is too long")
-        self.check_logs(1, 2)
+        self.check_logs(1, 2, 3)
 
     def test_lent_entries_arrive_unchanged_after_refusals(self) -> None:
         self.enterContext(mock.patch.dict(self.environment, HAWSER_SELF_CHECK="1"))
