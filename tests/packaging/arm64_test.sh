@@ -18,7 +18,7 @@ packages=(libabsl-dev libc6-dev libgmock-dev libgtest-dev libibverbs-dev libnght
           libprotobuf-dev librdmacm-dev libssl-dev libxxhash-dev libzstd-dev)
 left_out=(
   # QEMU ignores RLIMIT_AS.
-  '*ShortageTest*' '*PeerMemoryTest.RepeatedMessageWithoutMemory*'
+  '*ShortageTest*' '*PeerMemoryTest.*WithoutMemory*'
   # QEMU returns only the first bytes of TCP_INFO.
   '*TcpSocketCarriesEntriesAndShowsItsPath*'
   # QEMU 7.2 aborts if a process with threads forks, and the child starts a thread.
