@@ -81,7 +81,8 @@ class ReceiveBuffer {
   // Like ChargeTo, but also keeps `memory` until the charge ends, and charges `bytes` for it.
   void Keep(const std::shared_ptr<ReceiveAccount>& account,
             const std::shared_ptr<const void>& memory, size_t bytes);
-  // Ends the charge of a buffer that its link uses again. REQUIRES: !shared().
+  // Ends the charge of a buffer that its link uses again, or that the program adopts.
+  // REQUIRES: !shared().
   void EndCharge() {
     if (account_ != nullptr) Uncharge();
   }
