@@ -8,11 +8,12 @@
 
 #include <cerrno>
 #include <cstdio>
+#include <filesystem>
 #include <memory>
 #include <random>
+#include <system_error>
 #include <utility>
 
-#include "absl/cleanup/cleanup.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 
@@ -34,12 +35,20 @@ std::string NewName() {
   return name;
 }
 
+void RemoveTree(const std::string& path) {
+  std::error_code ignored;
+  std::filesystem::remove_all(path, ignored);
+}
+
 void RemoveUnlessLocked(const std::string& path) {
-  const int fd = open(path.c_str(), O_RDWR | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+  constexpr int kFlags = O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC;
+  int fd = open(path.c_str(), O_RDWR | kFlags);
+  if (fd < 0 && errno == EISDIR) fd = open(path.c_str(), O_RDONLY | kFlags);
   if (fd < 0) return;
   struct stat file = {};
-  if (flock(fd, LOCK_EX | LOCK_NB) == 0 && fstat(fd, &file) == 0 && S_ISREG(file.st_mode)) {
-    unlink(path.c_str());
+  if (flock(fd, LOCK_EX | LOCK_NB) == 0 && fstat(fd, &file) == 0 &&
+      (S_ISREG(file.st_mode) || S_ISDIR(file.st_mode))) {
+    RemoveTree(path);
   }
   close(fd);
 }
@@ -65,18 +74,32 @@ absl::Status PartialFile::Create(const std::string& directory) {
   absl::Status status;
   for (int attempt = 0; attempt < kAttempts; ++attempt) {
     path_ = absl::StrCat(directory, "/", NewName(), kPartial);
-    fd_ = TEMP_FAILURE_RETRY(open(path_.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+    fd_ = Open();
     if (fd_ < 0) return Fail("create");
     status = Lock();
     if (!absl::IsAborted(status)) break;
   }
+  if (status.ok() && kind_ == Kind::kDirectory) archive_.emplace(fd_);
   return status;
+}
+
+int PartialFile::Open() const {
+  if (kind_ == Kind::kFile) {
+    return TEMP_FAILURE_RETRY(open(path_.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  }
+  int fd = -1;
+  for (int attempt = 0; attempt < kAttempts && mkdir(path_.c_str(), 0700) == 0; ++attempt) {
+    fd = TEMP_FAILURE_RETRY(open(path_.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+    if (fd >= 0 || errno != ENOENT) break;
+  }
+  return fd;
 }
 
 absl::Status PartialFile::Lock() {
   // File systems without locks are usable, because nobody can remove a file as a leftover there.
+  // NFS refuses the lock of a directory with EBADF.
   if (TEMP_FAILURE_RETRY(flock(fd_, LOCK_EX | LOCK_NB)) != 0 && errno != ENOLCK &&
-      errno != ENOSYS && errno != EOPNOTSUPP) {
+      errno != ENOSYS && errno != EOPNOTSUPP && errno != EBADF) {
     const bool removed = errno == EWOULDBLOCK;
     const absl::Status error = Fail("lock");
     return removed ? absl::AbortedError(error.message()) : error;
@@ -89,31 +112,25 @@ absl::Status PartialFile::Lock() {
 }
 
 absl::Status PartialFile::Write(absl::string_view bytes) {
-  while (!bytes.empty()) {
-    const ssize_t count = TEMP_FAILURE_RETRY(write(fd_, bytes.data(), bytes.size()));
-    if (count < 0) return Fail("write");
-    bytes.remove_prefix(static_cast<size_t>(count));
-  }
-  // Makes the kernel begin to write to the disk, so that fsync has little left to do. An error has
-  // no effect: fsync reports it.
-  sync_file_range(fd_, 0, 0, SYNC_FILE_RANGE_WRITE);
-  return absl::OkStatus();
+  if (!archive_.has_value()) return WriteAhead(fd_, bytes) ? absl::OkStatus() : Fail("write");
+  absl::Status status = archive_->Write(bytes);
+  if (!status.ok()) Close();
+  return status;
 }
 
 absl::StatusOr<std::string> PartialFile::Publish() {
-  if (TEMP_FAILURE_RETRY(fsync(fd_)) != 0) return Fail("fsync");
+  if (absl::Status status = archive_ ? archive_->Finish() : absl::OkStatus(); !status.ok()) {
+    Close();
+    return status;
+  }
+  if (archive_ ? !SyncDirectory(fd_, ".") : TEMP_FAILURE_RETRY(fsync(fd_)) != 0) {
+    return Fail("fsync");
+  }
   std::string path = path_.substr(0, path_.size() - kPartial.size());
   if (std::rename(path_.c_str(), path.c_str()) != 0) return Fail("rename");
   path_ = path;
   // Without this, the file could have its old name after a power failure.
-  const int directory =
-      TEMP_FAILURE_RETRY(open(directory_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (directory < 0) return Fail("open the directory of");
-  const absl::Cleanup closer = [directory] { close(directory); };
-  // EINVAL means that the file system cannot synchronize directories at all.
-  if (TEMP_FAILURE_RETRY(fsync(directory)) != 0 && errno != EINVAL) {
-    return Fail("fsync the directory of");
-  }
+  if (!SyncDirectory(AT_FDCWD, directory_)) return Fail("fsync the directory of");
   path_.clear();
   Close();
   return path;
@@ -121,7 +138,8 @@ absl::StatusOr<std::string> PartialFile::Publish() {
 
 void PartialFile::Close() {
   if (fd_ < 0) return;
-  if (!path_.empty()) unlink(path_.c_str());
+  archive_.reset();
+  if (!path_.empty()) RemoveTree(path_);
   close(fd_);  // Writes no data: Publish has called fsync, or the file is removed.
   fd_ = -1;
 }

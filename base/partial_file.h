@@ -1,13 +1,15 @@
 #ifndef HAWSER_BASE_PARTIAL_FILE_H_
 #define HAWSER_BASE_PARTIAL_FILE_H_
 
-// A new file that gets its final name only when it is complete.
+// A new file or directory that gets its final name only when it is complete.
 
+#include <optional>
 #include <string>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
+#include "base/directory_archive.h"
 
 namespace hawser {
 
@@ -20,7 +22,12 @@ namespace hawser {
 // Not thread-safe. All methods can block.
 class PartialFile {
  public:
-  PartialFile() = default;
+  enum class Kind {
+    kFile,
+    kDirectory,  // Write takes the bytes of an ArchiveReader.
+  };
+
+  explicit PartialFile(Kind kind = Kind::kFile) : kind_(kind) {}
   // Removes the file, unless it was published.
   ~PartialFile() { Close(); }
   PartialFile(const PartialFile&) = delete;
@@ -38,14 +45,18 @@ class PartialFile {
   absl::StatusOr<std::string> Publish();
 
  private:
+  // Creates and opens `path_`. Returns -1 after an error.
+  int Open() const;
   absl::Status Lock();
   void Close();
   // Closes the file and returns an error with the reason in `errno`.
   absl::Status Fail(absl::string_view action);
 
+  const Kind kind_;
   std::string directory_;
   std::string path_;  // Where the file is now. Empty if there is nothing to remove.
   int fd_ = -1;
+  std::optional<ArchiveWriter> archive_;  // Exists while a directory is open.
 };
 
 }  // namespace hawser

@@ -15,7 +15,6 @@
 #include <optional>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/status/status.h"
@@ -23,10 +22,11 @@
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
 #include "base/detached_thread.h"
-#include "base/large_blocks.h"
+#include "base/directory_archive.h"
 #include "base/released_by_call.h"
 #include "transport/content_io.h"
 #include "transport/memory/content_share.h"
+#include "transport/memory/segment_buffers.h"
 
 namespace hawser {
 namespace {
@@ -35,39 +35,6 @@ namespace {
 constexpr size_t kPipeBytes = 64 * 1024;
 // How often a reader that waits for more bytes checks whether the receiver waits as well.
 constexpr int kTakenLookMs = 20;
-
-bool IsSameContent(const struct stat& a, const struct stat& b) {
-  return a.st_dev == b.st_dev && a.st_ino == b.st_ino && a.st_size == b.st_size &&
-         a.st_mtim.tv_sec == b.st_mtim.tv_sec && a.st_mtim.tv_nsec == b.st_mtim.tv_nsec;
-}
-
-// Memory for segments. Belongs to the reader and to the segment that uses it.
-class Buffer {
- public:
-  // Owns `block`, which is from AllocateBlock. The first owner is the reader.
-  Buffer(void* block, size_t size) : bytes_(static_cast<char*>(block)), size_(size) {}
-  ~Buffer() { FreeBlock(bytes_, size_); }
-
-  char* bytes() const { return bytes_; }
-  size_t size() const { return size_; }
-  // Returns true if no segment uses the buffer.
-  bool is_free() const { return owners_.load(std::memory_order_acquire) == 1; }
-  // Returns the Hold of a segment in this buffer.
-  Hold Use() {
-    owners_.fetch_add(1, std::memory_order_relaxed);
-    return {&Release, this};
-  }
-  // Removes one owner. Can be called on any thread.
-  static void Release(void* argument) {
-    auto* const buffer = static_cast<Buffer*>(argument);
-    if (buffer->owners_.fetch_sub(1, std::memory_order_acq_rel) == 1) delete buffer;
-  }
-
- private:
-  char* const bytes_;
-  const size_t size_;
-  std::atomic<int> owners_{1};
-};
 
 // A file or a pipe that is read once, from its current offset to its end.
 //
@@ -99,7 +66,6 @@ class InputReader final : public ContentReader {
       executor(ReleasedByCall([closer = absl::MakeCleanup([fd = fd_] { close(fd); })] {}));
     }
     if (ended_event_ >= 0) close(ended_event_);
-    for (Buffer* buffer : buffers_) Buffer::Release(buffer);
   }
 
   void Read(Done done) override {
@@ -131,7 +97,7 @@ class InputReader final : public ContentReader {
   bool is_stream() const { return begun_ && !is_file_; }
 
   absl::StatusOr<ContentSegment> ReadSegment() {
-    Buffer* const buffer = FreeBuffer();
+    SegmentBuffer* const buffer = buffers_.Take(share_);
     if (buffer == nullptr) return absl::ResourceExhaustedError("there is no memory for a segment");
     const absl::StatusOr<size_t> count = Fill(buffer->bytes(), buffer->size());
     if (!count.ok()) return count.status();
@@ -143,32 +109,6 @@ class InputReader final : public ContentReader {
       segment = {absl::string_view(buffer->bytes(), *count), buffer->Use(), bytes_.value_or(0)};
     }
     return segment;
-  }
-  // The transport limits how far it reads ahead, and thereby the number of buffers. Returns nullptr
-  // if there is no memory.
-  Buffer* FreeBuffer() {
-    DropBuffersBeyondShare();
-    const size_t size = share_.segment_bytes();
-    for (Buffer* buffer : buffers_) {
-      if (buffer->size() == size && buffer->is_free()) return buffer;
-    }
-    void* const block = AllocateBlock(size);
-    if (block == nullptr) return nullptr;
-    buffers_.push_back(new Buffer(block, size));
-    return buffers_.back();
-  }
-  // Frees the unused buffers that remain from another share.
-  void DropBuffersBeyondShare() {
-    size_t kept = 0;
-    for (Buffer*& buffer : buffers_) {
-      const bool fits = buffer->size() == share_.segment_bytes() && kept <= share_.window_bytes();
-      if (fits || !buffer->is_free()) {
-        kept += buffer->size();
-      } else {
-        Buffer::Release(std::exchange(buffer, nullptr));
-      }
-    }
-    buffers_.erase(std::remove(buffers_.begin(), buffers_.end(), nullptr), buffers_.end());
   }
   // Fills `out`, except at the end of the content or if the receiver would wait for a slow stream.
   // Returns the number of bytes.
@@ -246,8 +186,7 @@ class InputReader final : public ContentReader {
   bool AwaitMore() {
     pollfd events[] = {{fd_, POLLIN, 0}, {ended_event_, POLLIN, 0}};
     while (true) {
-      const bool all_taken = std::all_of(buffers_.begin(), buffers_.end(),
-                                         [](const Buffer* buffer) { return buffer->is_free(); });
+      const bool all_taken = buffers_.AreFree();
       if (ended_ || poll(events, 2, all_taken ? 0 : kTakenLookMs) != 0) return true;
       if (all_taken) return false;
     }
@@ -282,7 +221,7 @@ class InputReader final : public ContentReader {
   std::atomic<int> ended_event_{-1};
   ContentShare share_ = ContentShare::Current();  // That of the latest Read.
   ContentShare::Token token_;                     // Set during a Read.
-  std::vector<Buffer*> buffers_;
+  SegmentBuffers buffers_;
   const std::string path_;  // Empty if the reader was created with a descriptor.
   int fd_ = -1;
   std::optional<uint64_t> bytes_;  // The size that the content must have.

@@ -1,11 +1,11 @@
-// The writer of files.
-
-#include <unistd.h>
+// The writer of files and directories.
 
 #include <algorithm>
 #include <cstddef>
+#include <filesystem>
 #include <memory>
 #include <string>
+#include <system_error>
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
@@ -29,7 +29,8 @@ ContentWriter::Done RemoveIfRefused(std::string path, ContentWriter::Done done) 
     if (status.ok()) return std::exchange(done, nullptr)(std::move(status));
     // Removing a large file is slow, and the application's executor may have gone.
     DetachedThread()([path, done = std::exchange(done, nullptr), status]() mutable {
-      unlink(path.c_str());
+      std::error_code ignored;
+      std::filesystem::remove_all(path, ignored);
       std::move(done)(std::move(status));
     });
   };
@@ -46,8 +47,8 @@ class ReceivedFile {
  public:
   using Done = ContentWriter::Done;
 
-  ReceivedFile(std::string directory, ContentStored stored)
-      : directory_(std::move(directory)), stored_(std::move(stored)) {}
+  ReceivedFile(PartialFile::Kind kind, std::string directory, ContentStored stored)
+      : directory_(std::move(directory)), stored_(std::move(stored)), file_(kind) {}
 
   // Adds content, which ends if `end` is true. Calls `done` now or later. Returns true if the
   // executor must call Store.
@@ -160,8 +161,9 @@ void ReceivedFile::End(absl::Status status) {
 
 class FileWriter final : public ContentWriter {
  public:
-  FileWriter(std::string directory, CallExecutor executor, ContentStored stored)
-      : file_(std::make_shared<ReceivedFile>(std::move(directory), std::move(stored))),
+  FileWriter(PartialFile::Kind kind, std::string directory, CallExecutor executor,
+             ContentStored stored)
+      : file_(std::make_shared<ReceivedFile>(kind, std::move(directory), std::move(stored))),
         executor_(executor ? std::move(executor) : CallExecutor(DetachedThread())) {}
   // Removes the file on the executor, unless it is complete.
   ~FileWriter() override {
@@ -193,7 +195,15 @@ class FileWriter final : public ContentWriter {
 std::unique_ptr<ContentWriter> WriteNewFile(std::string directory, CallExecutor executor,
                                             ContentStored stored) {
   HAWSER_CHECK(stored != nullptr);
-  return std::make_unique<FileWriter>(std::move(directory), std::move(executor), std::move(stored));
+  return std::make_unique<FileWriter>(PartialFile::Kind::kFile, std::move(directory),
+                                      std::move(executor), std::move(stored));
+}
+
+std::unique_ptr<ContentWriter> WriteNewDirectory(std::string directory, CallExecutor executor,
+                                                 ContentStored stored) {
+  HAWSER_CHECK(stored != nullptr);
+  return std::make_unique<FileWriter>(PartialFile::Kind::kDirectory, std::move(directory),
+                                      std::move(executor), std::move(stored));
 }
 
 }  // namespace hawser

@@ -1,7 +1,7 @@
 #ifndef HAWSER_TRANSPORT_CONTENT_IO_H_
 #define HAWSER_TRANSPORT_CONTENT_IO_H_
 
-// Readers and writers of content for memory and files.
+// Readers and writers of content for memory, files and directories.
 //
 //   transport->SendSnapshot(2, group, message, hawser::ReadFile(path, executor), deadline, done);
 //
@@ -85,6 +85,16 @@ std::unique_ptr<ContentReader> ReadUntilConfirmed(int fd, ConfirmEnd confirm);
 // have died, but no complete ones.
 std::unique_ptr<ContentWriter> WriteNewFile(std::string directory, CallExecutor executor,
                                             ContentStored stored);
+
+// Like ReadFile, for a directory such as a checkpoint of RocksDB, with all files and directories
+// below it. Their names and bytes are sent, but no owners, modes or times. The transfer fails if
+// the tree has anything else, such as a symbolic link, or if it changes.
+std::unique_ptr<ContentReader> ReadDirectory(std::string path, CallExecutor executor);
+
+// Like WriteNewFile, for the content of ReadDirectory: `stored` gets the path of a new directory in
+// `directory`. No name that the peer sends can leave the new directory.
+std::unique_ptr<ContentWriter> WriteNewDirectory(std::string directory, CallExecutor executor,
+                                                 ContentStored stored);
 
 }  // namespace hawser
 

@@ -1,0 +1,106 @@
+#ifndef HAWSER_BASE_DIRECTORY_ARCHIVE_H_
+#define HAWSER_BASE_DIRECTORY_ARCHIVE_H_
+
+// Turns a directory into bytes, and back. docs/reference/wire_format.md has the format.
+
+#include <sys/stat.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/string_view.h"
+
+namespace hawser {
+
+// Returns true if two results of stat show the same file, which was not written in between.
+bool IsSameContent(const struct stat& a, const struct stat& b);
+
+// Reads the files and directories below a directory. Equal trees give equal bytes.
+//
+// Not thread-safe. Read and the destructor can block.
+class ArchiveReader {
+ public:
+  explicit ArchiveReader(std::string path);
+  ~ArchiveReader();
+  ArchiveReader(const ArchiveReader&) = delete;
+  ArchiveReader& operator=(const ArchiveReader&) = delete;
+
+  // Fills `out` except at the end, and returns the number of bytes. Fails if the tree has anything
+  // but regular files and directories, or changes between the first call and the end.
+  absl::StatusOr<size_t> Read(char* out, size_t size);
+  // Returns the size of the archive after the first Read.
+  uint64_t total_bytes() const { return total_bytes_; }
+
+ private:
+  struct Item {
+    std::string name;  // Relative to `path_`.
+    struct stat state;
+  };
+
+  absl::StatusOr<std::vector<Item>> List() const;
+  absl::Status Begin();
+  // Prepares the next record, or the end.
+  absl::Status Advance();
+  absl::StatusOr<size_t> ReadFromFile(char* out, size_t size);
+  absl::Status CheckUnchanged() const;
+  absl::Status Changed() const;
+
+  const std::string path_;
+  struct stat named_ = {};  // When the reader was created.
+  std::vector<Item> items_;
+  uint64_t total_bytes_ = 0;
+  size_t next_ = 0;    // The position of the next record in `items_`. The end follows them.
+  std::string head_;   // What is left of the head of the current record.
+  int file_ = -1;      // The file of the last record that had one.
+  uint64_t left_ = 0;  // What is left of that file.
+};
+
+// Creates the files and directories of an archive, which only the process's user can read. The
+// archive can come from anybody: nothing is created outside of the directory, or replaced.
+//
+// Not thread-safe. All methods can block. Must not be used after an error.
+class ArchiveWriter {
+ public:
+  // `directory` is the descriptor of an empty directory, which must stay open during each call.
+  explicit ArchiveWriter(int directory) : directory_(directory) {}
+  ~ArchiveWriter();
+  ArchiveWriter(const ArchiveWriter&) = delete;
+  ArchiveWriter& operator=(const ArchiveWriter&) = delete;
+
+  absl::Status Write(absl::string_view bytes);
+  // Fails unless the archive is complete. Everything below the directory is then on the disk.
+  absl::Status Finish();
+
+ private:
+  // Takes the first of `bytes` for the head of a record, and begins the record if that is complete.
+  absl::Status TakeHead(absl::string_view* bytes);
+  absl::Status BeginRecord(char kind, uint64_t size);
+  absl::Status TakeFileBytes(absl::string_view* bytes);
+  absl::Status EndFile();
+  // Synchronizes and leaves the open directories that do not contain `name`.
+  absl::Status LeaveDirectories(absl::string_view name);
+  absl::Status Error(absl::string_view action) const;
+
+  const int directory_;
+  std::string head_;
+  std::string name_;               // Of the current record.
+  std::vector<std::string> open_;  // The directories above it, each with a final slash.
+  int file_ = -1;
+  uint64_t left_ = 0;  // What is missing of `file_`.
+  bool ended_ = false;
+};
+
+// Writes all of `bytes`, and makes the kernel begin to store them, so that fsync has little left to
+// do. Returns false and sets errno after an error.
+bool WriteAhead(int fd, absl::string_view bytes);
+// Synchronizes the directory at `path`, which can be relative to the descriptor `base`. Returns
+// false and sets errno after an error.
+bool SyncDirectory(int base, const std::string& path);
+
+}  // namespace hawser
+
+#endif  // HAWSER_BASE_DIRECTORY_ARCHIVE_H_

@@ -1,0 +1,62 @@
+// The reader of directories.
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "absl/status/statusor.h"
+#include "base/detached_thread.h"
+#include "base/directory_archive.h"
+#include "base/released_by_call.h"
+#include "transport/content_io.h"
+#include "transport/memory/content_share.h"
+#include "transport/memory/segment_buffers.h"
+
+namespace hawser {
+namespace {
+
+class DirectoryReader final : public ContentReader {
+ public:
+  DirectoryReader(std::string path, CallExecutor executor)
+      : archive_(std::make_unique<ArchiveReader>(std::move(path))),
+        executor_(executor ? std::move(executor) : CallExecutor(DetachedThread())) {}
+  // Closes the file on the executor, because that can take as long as reading.
+  ~DirectoryReader() override {
+    if (begun_) executor_(ReleasedByCall([archive = std::move(archive_)] {}));
+  }
+
+  void Read(Done done) override {
+    begun_ = true;
+    // `done` keeps this object.
+    executor_(
+        ReleasedByCall([this, share = ContentShare::Current(), token = ContentShare::CurrentToken(),
+                        done = std::move(done)]() mutable {
+          absl::StatusOr<ContentSegment> segment = ReadSegment(share);
+          token = nullptr;
+          std::move(done)(std::move(segment));
+        }));
+  }
+
+ private:
+  absl::StatusOr<ContentSegment> ReadSegment(ContentShare share) {
+    SegmentBuffer* const buffer = buffers_.Take(share);
+    if (buffer == nullptr) return absl::ResourceExhaustedError("there is no memory for a segment");
+    const absl::StatusOr<size_t> count = archive_->Read(buffer->bytes(), buffer->size());
+    if (!count.ok()) return count.status();
+    if (*count == 0) return ContentSegment();
+    return ContentSegment{{buffer->bytes(), *count}, buffer->Use(), archive_->total_bytes()};
+  }
+
+  std::unique_ptr<ArchiveReader> archive_;
+  const CallExecutor executor_;
+  SegmentBuffers buffers_;
+  bool begun_ = false;
+};
+
+}  // namespace
+
+std::unique_ptr<ContentReader> ReadDirectory(std::string path, CallExecutor executor) {
+  return std::make_unique<DirectoryReader>(std::move(path), std::move(executor));
+}
+
+}  // namespace hawser
