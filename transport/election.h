@@ -32,6 +32,10 @@ struct GroupMember {
   // The name by which the operator of the Raft knows the node, of which 256 bytes are used. Logs,
   // pages and commands use the id of a node without a name.
   std::string name = {};
+  // True if the group has a joint configuration, and the node is among its outgoing voters. `votes`
+  // then says whether it is among the incoming ones. Both sets need a majority, and the group has
+  // no fast elections.
+  bool votes_outgoing = false;
 };
 
 // What this node has found out about a process of a peer. Every value except kHeard allows a voter

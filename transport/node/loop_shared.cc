@@ -1,5 +1,7 @@
 // The methods of Loop that only LoopMode::kShared uses. loop_owner.h explains the mode.
 
+#include <pthread.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -47,11 +49,17 @@ void Loop::EnterAsOwner() {
 }
 
 ABSL_ATTRIBUTE_HOT int Loop::Poll(int64_t deadline_ns) {
+  pthread_testcancel();
   // A poller that leaves the loop because it stops goes on to wait for the last callbacks.
   do {
     const LoopOwner::Arrival arrival = owner_.AwaitLoop(deadline_ns);
     if (arrival != LoopOwner::Arrival::kOwnsLoop) return arrival == LoopOwner::Arrival::kNews;
-    if (RunAsPoller(deadline_ns)) return 1;
+    // A thread that was cancelled inside a turn would leave the event loop broken.
+    int cancel_state = 0;
+    pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
+    const bool has_news = RunAsPoller(deadline_ns);
+    pthread_setcancelstate(cancel_state, nullptr);
+    if (has_news) return 1;
   } while (stop_deadline_ns_.load() >= 0);
   return 0;
 }

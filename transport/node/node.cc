@@ -262,6 +262,13 @@ ABSL_ATTRIBUTE_NOINLINE SendResult Node::SendWithDetour(NodeId node, GroupId gro
   return result;
 }
 
+SendResult Node::SendInShare(AdmissionControl* admission, GroupId group, const MessageView& message,
+                             Hold hold,
+                             absl::FunctionRef<SendResult(const MessageView&, Hold)> send) {
+  if (admission == nullptr || admission->HasShare(group, message)) return send(message, hold);
+  return admission->Count(SendResult::kQueueBytes);
+}
+
 SendResult Node::SendAppendParts(NodeId node, GroupId group, const MessageView& append, Hold hold,
                                  absl::FunctionRef<SendResult(const MessageView&, Hold)> send) {
   AdmissionControl* const admission = directory_.Find(node);
@@ -274,7 +281,11 @@ SendResult Node::SendAppendParts(NodeId node, GroupId group, const MessageView& 
     const size_t end = EndOfPart(append, rest, limits);
     const MessageView part = PartOf(append, {rest.begin, end}, &responses);
     // The earlier parts are copied, so that the caller keeps its Hold if a later one is refused.
-    const SendResult result = send(part, end == rest.end ? hold : Hold());
+    const Hold part_hold = end == rest.end ? hold : Hold();
+    // An append without entries makes the follower correct the leader, so it needs no share.
+    const SendResult result = part.entries.empty()
+                                  ? send(part, part_hold)
+                                  : SendInShare(admission, group, part, part_hold, send);
     if (result != SendResult::kAccepted) {
       admission->WithFlow([&](AppendFlow& flow) { flow.OnRefused(group, part); });
     }

@@ -245,11 +245,22 @@ class Node final {
   template <typename Sender>
   SendResult SendByRules(NodeId node, GroupId group, const MessageView& message, Hold hold,
                          Sender send) {
-    const bool has_rules = options_.flow_rules && !message.entries.empty();
-    return has_rules && message.type == MessageType::kApp
-               ? SendAppendParts(node, group, message, hold, send)
-               : send(message, hold);
+    if (!options_.flow_rules) return send(message, hold);
+    switch (message.type) {
+      case MessageType::kApp:
+        if (message.entries.empty()) return send(message, hold);
+        return SendAppendParts(node, group, message, hold, send);
+      case MessageType::kProp:
+      case MessageType::kReadIndex:
+      case MessageType::kReadIndexResp:
+        return SendInShare(directory_.Find(node), group, message, hold, send);
+      default:
+        return send(message, hold);
+    }
   }
+  static SendResult SendInShare(AdmissionControl* admission, GroupId group,
+                                const MessageView& message, Hold hold,
+                                absl::FunctionRef<SendResult(const MessageView&, Hold)> send);
   SendResult SendAppendParts(NodeId node, GroupId group, const MessageView& append, Hold hold,
                              absl::FunctionRef<SendResult(const MessageView&, Hold)> send);
   // Implements Send on the loop thread. Sends the message without queueing it if possible.

@@ -21,6 +21,7 @@
 #include "transport/status.h"
 #include "transport/stream/append_flow.h"
 #include "transport/stream/epoch_numbers.h"
+#include "transport/stream/queue_shares.h"
 #include "transport/types.h"
 
 namespace hawser {
@@ -105,6 +106,28 @@ class AdmissionControl {
     queue.Subtract({1, bytes}, budget_.get());
     queue.refused.store(true, std::memory_order_relaxed);
     return Count(result);
+  }
+
+  // Returns true if a message may try to enter the second half of its queue. One group must leave
+  // room there for the others, and the reads of clients for responses and votes.
+  bool HasShare(GroupId group, const MessageView& message) {
+    const bool is_read =
+        message.type == MessageType::kReadIndex || message.type == MessageType::kReadIndexResp;
+    const int lane = static_cast<int>(LaneOfType(message.type));
+    Queue& queue = queues_[lane];
+    const Tally queued = queue.tally();
+    const bool crowded = queued.messages > messages_max_[lane] / 2 ||
+                         queued.bytes > bytes_max_[lane] / 2 ||
+                         (!is_read && budget_->IsExceededBy(2 * queue.UnitsWith(queued)));
+    if (is_read && !crowded) return true;
+    if (!is_read) {
+      MutexLock lock(&mu_);
+      if (!crowded) shares_.OnRoom(group);
+      const bool is_proposal = message.type == MessageType::kProp;
+      if (!crowded || shares_.Admit(group, is_proposal, PayloadBytes(message), queued)) return true;
+    }
+    queue.refused.store(true, std::memory_order_relaxed);
+    return false;
   }
 
   // Counts a message that is refused, and returns `result`, which must be one of SendRefusal().
@@ -342,6 +365,7 @@ class AdmissionControl {
 
   mutable Mutex mu_;
   AppendFlow flow_ ABSL_GUARDED_BY(mu_);
+  QueueShares shares_ ABSL_GUARDED_BY(mu_);
   TooLargeMessage too_large_ ABSL_GUARDED_BY(mu_);
   int64_t too_large_ns_ ABSL_GUARDED_BY(mu_) = 0;
 };

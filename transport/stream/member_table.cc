@@ -11,8 +11,10 @@ bool MemberTable::Set(GroupId group, absl::Span<const GroupMember> members) {
   List list;
   for (const GroupMember& member : members) {
     (member.votes ? list.voters : list.others).push_back(member.node);
+    if (member.votes_outgoing) list.outgoing.push_back(member.node);
   }
-  const bool changed = VotersOf(group) != absl::MakeConstSpan(list.voters);
+  const bool changed = list.outgoing.empty() ? VotersOf(group) != absl::MakeConstSpan(list.voters)
+                                             : !VotersOf(group).empty();
   auto old = lists_.end();
   if (const auto found = groups_.find(group); found != groups_.end()) {
     old = found->second;
@@ -36,7 +38,8 @@ bool MemberTable::Set(GroupId group, absl::Span<const GroupMember> members) {
 }
 
 void MemberTable::Count(const List& list, int64_t step) {
-  const bool self_votes = absl::c_binary_search(list.voters, self_);
+  const auto is_outgoing = [&](NodeId node) { return absl::c_binary_search(list.outgoing, node); };
+  const bool self_votes = absl::c_binary_search(list.voters, self_) || is_outgoing(self_);
   const bool self_belongs = self_votes || absl::c_binary_search(list.others, self_);
   const auto count = [&](NodeId node, bool votes) {
     Membership& membership = nodes_[node];
@@ -46,12 +49,12 @@ void MemberTable::Count(const List& list, int64_t step) {
     if (membership.lists == 0) nodes_.erase(node);
   };
   for (const NodeId node : list.voters) count(node, true);
-  for (const NodeId node : list.others) count(node, false);
+  for (const NodeId node : list.others) count(node, is_outgoing(node));
 }
 
 absl::Span<const NodeId> MemberTable::VotersOf(GroupId group) const {
   const auto found = groups_.find(group);
-  if (found == groups_.end()) return {};
+  if (found == groups_.end() || !found->second->first.outgoing.empty()) return {};
   return found->second->first.voters;
 }
 
@@ -78,11 +81,13 @@ void MemberTable::Describe(TransportStatus* status) const {
   for (const auto& [node, membership] : nodes_) {
     status->members.push_back({node, membership.as_voter > 0, membership.name});
   }
-  std::vector<VoterSet>& sets = status->voter_sets;
+  std::map<std::vector<NodeId>, uint64_t> sets;
   for (const auto& [list, groups] : lists_) {
-    if (list.voters.empty()) continue;
-    if (sets.empty() || sets.back().voters != list.voters) sets.push_back({list.voters, 0});
-    sets.back().groups += static_cast<uint64_t>(groups);
+    sets[list.voters] += static_cast<uint64_t>(groups);
+    if (list.outgoing != list.voters) sets[list.outgoing] += static_cast<uint64_t>(groups);
+  }
+  for (const auto& [voters, groups] : sets) {
+    if (!voters.empty()) status->voter_sets.push_back({voters, groups});
   }
 }
 

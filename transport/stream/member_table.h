@@ -31,9 +31,10 @@ class MemberTable {
   bool Set(GroupId group, absl::Span<const GroupMember> members);
 
   bool empty() const { return groups_.empty(); }
-  // Returns the voters of `group` in ascending order. Valid until the next call of Set.
+  // Returns the voters of `group` in ascending order, or none if it has a joint configuration, in
+  // which no single majority decides. Valid until the next call of Set.
   absl::Span<const NodeId> VotersOf(GroupId group) const;
-  // Returns true if this node votes in `group`.
+  // Returns true if this node is among VotersOf(group).
   bool Votes(GroupId group) const;
   // Returns true if `node` and this node are members of one group, and one of them votes in it.
   bool NeedsStream(NodeId node) const;
@@ -49,11 +50,13 @@ class MemberTable {
  private:
   struct List {
     bool operator<(const List& other) const {
-      return std::tie(voters, others) < std::tie(other.voters, other.others);
+      return std::tie(voters, others, outgoing) <
+             std::tie(other.voters, other.others, other.outgoing);
     }
 
     std::vector<NodeId> voters;
     std::vector<NodeId> others;
+    std::vector<NodeId> outgoing;  // These nodes are also in one of the lists above.
   };
   using Lists = std::map<List, int64_t>;  // The value is the number of groups.
   // Counts the lists that contain a node.

@@ -62,6 +62,18 @@ TEST_F(AdmissionControlTest, HalfEmptyQueueAcceptsMessageOfAnySize) {
   EXPECT_EQ(Enter(1000), SendResult::kAccepted);
 }
 
+TEST_F(AdmissionControlTest, ReadsLeaveHalfOfTheirQueueToResponsesAndVotes) {
+  MessageView read;
+  read.type = MessageType::kReadIndex;
+  uint64_t reads = 0;
+  for (; admission_.HasShare(/*group=*/0, read); ++reads) {
+    ASSERT_EQ(Enter(0, Lane::kUrgent), SendResult::kAccepted);
+  }
+  uint64_t others = 0;
+  while (Enter(0, Lane::kUrgent) == SendResult::kAccepted) ++others;
+  EXPECT_EQ(others + 2, reads);
+}
+
 TEST_F(AdmissionControlTest, RejectedMessagesAreCountedByReason) {
   admission_.set_connected(false);
   EXPECT_EQ(Enter(1), SendResult::kNotConnected);
