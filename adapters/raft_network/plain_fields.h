@@ -76,7 +76,8 @@ struct PlainFields : raft_network_internal::CommonFields<Message> {
     return raft_network_internal::ViewOfBytes(message.snapshot.data);
   }
 
-  static bool SetSnapshot(const std::string& text, std::string data, Message* message) {
+  static bool SetSnapshot(const std::string& text, std::string data, Message* message,
+                          raft_network_internal::IsCommon = {}) {
     if constexpr (std::is_same_v<decltype(message->snapshot.data), std::string>) {
       message->snapshot.data = std::move(data);
     } else {

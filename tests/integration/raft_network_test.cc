@@ -187,11 +187,11 @@ TEST_F(RaftNetworkClusterTest, CompactionDuringSnapshotCausesOnlyOneMore) {
     installed = RunUntil([&] { return leader().snapshots_sent == 2; }, /*paused=*/3);
   };
   ASSERT_TRUE(RunUntil([&] { return installed; }));
-  ASSERT_TRUE(
-      WaitUntil([&] { return PeerOf(leader().network.transport(), 3).snapshots.handled > 0; }));
-  Commit("after the first result", /*paused=*/3);
-  EXPECT_TRUE(leader().snapshot_results.empty());
   ExpectEqualStates();
+  ASSERT_TRUE(RunUntil([&] { return !leader().snapshot_results.empty(); }));
+  Commit("after the results");
+  ExpectEqualStates();
+  EXPECT_EQ(leader().snapshot_results, std::vector<bool>{true});
   EXPECT_EQ(leader().snapshots_sent, 2);
 }
 
@@ -252,10 +252,10 @@ TEST_F(RaftNetworkClusterTest, LeaderLeavesAndDemotedVoterStaysAfterAJointSnapsh
   ExpectVoterSets(4, {{2, 4}, {1, 2, 3}});
   LeaveJoint();
   leader().Turn();
-  EXPECT_EQ(leader().removals, 1);
-  members_.erase(1);
+  EXPECT_EQ(leader().removals, 0);  // The others can still need its vote.
   leader_ = 2;
-  ASSERT_TRUE(RunUntil([&] { return leader().members().voters_outgoing().empty(); }));
+  ExpectRemoved(1);
+  ASSERT_TRUE(RunUntil([&] { return member(3).members().voters_outgoing().empty(); }));
   Elect(2);
   Commit("with a learner");
   ExpectEqualStates();
@@ -274,7 +274,7 @@ TEST_F(RaftNetworkClusterTest, SnapshotThatSkipsAChangeRemovesTheMember) {
   EXPECT_EQ(member(3).network.removed(), std::set<NodeId>{2});
 }
 
-// Member 2 restarts with the ConfState of the time before the removal, and replays its log.
+// The others restart with the ConfState of the time before the removal, and replay their logs.
 TEST_F(RaftNetworkClusterTest, MemberThatWasDownDuringItsRemovalLearnsOfItAfterRestarts) {
   Start(1);
   Start(2);
@@ -283,17 +283,19 @@ TEST_F(RaftNetworkClusterTest, MemberThatWasDownDuringItsRemovalLearnsOfItAfterR
   ExpectEqualStates();
   const std::set<NodeId> removed = member(2).network.removed();
   members_.clear();
-  Start(OptionsOf(2), removed);
   Member three(3, StateOf({1, 2, 3}));
-  const std::string address = member(2).network.transport()->listen_address();
-  ASSERT_TRUE(three.network.Start(OptionsOf(3), {{2, address}}).ok());
+  ASSERT_TRUE(three.network.Start(OptionsOf(3), {}).ok());
   three.network.SetMembers(three.members());
-  member(2).network.SetAddress(3, three.network.transport()->listen_address());
+  for (const NodeId node : {1, 2}) {
+    Start(OptionsOf(node), removed);
+    three.network.SetAddress(node, member(node).network.transport()->listen_address());
+    member(node).network.SetAddress(3, three.network.transport()->listen_address());
+  }
   EXPECT_TRUE(WaitUntil([&] {
     three.Turn();
     return three.removals == 1;
   }));
-  EXPECT_TRUE(member(2).network.transport()->Describe().peers.empty());
+  EXPECT_EQ(member(2).network.transport()->Describe().peers.size(), 1);
 }
 
 // Member 3 returns with a backlog that exceeds the leader's queue, and takes it slowly.
@@ -462,10 +464,12 @@ TEST(RaftNetworkTest, LastMessagesOfALeaderThatRemovesItselfArrive) {
   leader->network.SetMembers(StateOf({1, 2}));
   leader->network.SetMembers(StateOf({2}));
   for (size_t i = 0; i < kCount; ++i) leader->network.Send(append);
-  leader->network.Deliver();
-  EXPECT_EQ(leader->removals, 1);
-  leader.reset();
   EXPECT_TRUE(follower.AwaitMessages(kCount));
+  leader->network.Deliver();
+  EXPECT_EQ(leader->removals, 0);
+  follower.network.SetMembers(StateOf({1, 2}));
+  follower.network.SetMembers(StateOf({2}));
+  EXPECT_TRUE(leader->DeliverUntil([&] { return leader->removals == 1; }));
 }
 
 TEST(RaftNetworkTest, AllFieldsOfPlainStructsArrive) {
@@ -504,6 +508,7 @@ TEST(RaftNetworkTest, SnapshotThatANewLeaderContinuesHasItsTerm) {
   next.network.Send(snapshot);
   ASSERT_TRUE(follower.AwaitMessages(1));
   EXPECT_TRUE(follower.messages[0].SerializeAsString() == snapshot.SerializeAsString());
+  follower.network.Deliver();  // Confirms the installation.
   EXPECT_TRUE(next.DeliverUntil([&] { return next.results == std::vector<bool>{true}; }));
 }
 
@@ -715,7 +720,7 @@ TEST(RaftNetworkTest, RaftGetsNoMessageOrSnapshotOfAnotherGroup) {
   MessageView view;
   view.type = MessageType::kProp;
   ASSERT_EQ(a.network.transport()->Send(2, /*group=*/7, view), SendResult::kAccepted);
-  EXPECT_TRUE(b.DeliverUntil([&] { return b.LinesWith("their group is not 0") == 1; }));
+  EXPECT_TRUE(b.DeliverUntil([&] { return b.LinesWith("their replica of group 7") == 1; }));
   const SnapshotView snapshot = {{}, "", {}};
   view.type = MessageType::kSnap;
   view.snapshot = &snapshot;
@@ -769,6 +774,7 @@ TEST(RaftNetworkTest, MessagesSnapshotsAndTheirResultsEndAnUnlimitedDeliver) {
   Connect(&a.network, 1, &b.network, 2);
   std::thread follower([&] {
     while (b.messages.size() < 2) b.network.Deliver(std::chrono::nanoseconds::max());
+    b.network.Deliver(std::chrono::nanoseconds::max());  // Confirms the installation.
   });
   a.network.Send(MessageFor(2, Message::PROPOSAL));
   a.network.Send(MessageFor(2, Message::SNAPSHOT));
@@ -799,15 +805,13 @@ TEST(RaftNetworkTest, ConfStateWithAnUnknownListRemovesNobodyUntilThatIsEmpty) {
 
 TEST(RaftNetworkTest, DeliverWaitsAlsoAfterTheRemoval) {
   Recorder<Message> a(OptionsOf(1));
-  a.network.SetMembers(StateOf({1, 2}));
-  a.network.SetMembers(StateOf({2}));
+  a.network.RemoveNodes({1});
   a.network.Deliver();
   EXPECT_EQ(a.removals, 1);
   const auto start = std::chrono::steady_clock::now();
   a.network.Deliver(std::chrono::milliseconds(20));
   EXPECT_GE(std::chrono::steady_clock::now() - start, std::chrono::milliseconds(20));
-  a.network.SetMembers(StateOf({1, 2}));
-  a.network.SetMembers(StateOf({2}));
+  a.network.RemoveNodes({1});
   a.network.Deliver();
   EXPECT_EQ(a.removals, 1);
 }
@@ -817,7 +821,7 @@ TEST(RaftNetworkTest, FullQueueDropsMessagesWithAWarningAndWakesOnce) {
   Recorder<Message> a(OptionsOf(1));
   Recorder<Message> b(OptionsOf(2), /*has_event_loop=*/true);
   Connect(&a.network, 1, &b.network, 2);
-  Message message = MessageFor(2, Message::PROPOSAL);
+  Message message = MessageFor(2, Message::APPEND);
   message.clear_context();
   for (size_t i = 0; i < kMax + 5; ++i) a.network.Send(message);
   ASSERT_TRUE(WaitUntil(

@@ -24,7 +24,8 @@ LAYERS = (
     ("transport/wire/", "transport/memory/"),
     # Plain values, which all layers use.
     ("transport/", "transport/link/address.", "transport/link/link_ticket.",
-     "transport/memory/checked_hold.", "transport/memory/content_share."),
+     "transport/memory/checked_hold.", "transport/memory/content_share.",
+     "transport/memory/segment_buffers."),
     ("codec/", "raftpb/"),
     ("base/",),
 )
@@ -46,6 +47,7 @@ CLOCK_READERS = {
     "adapters/nuraft/internal/servers.h": "timeouts are passed on as deadlines",
     "adapters/nuraft/voter.h": "a lease of NuRaft counts from the last response",
     "adapters/raft_network/internal/inbox.h": "the patience of Deliver is passed on as a deadline",
+    "adapters/raft_network/internal/removals.h": "a removed replica repeats its question",
     "transport/link/grpc/grpc_connection_open.cc": "certificates expire at wall-clock times",
     "transport/link/security/certificate_files.cc": "certificates expire at wall-clock times",
     "bench/": "measures time",
@@ -66,6 +68,7 @@ THREAD_STARTERS = {
     "base/stderr_writer.cc": "writes log lines, which can block",
     "examples/ready_loop.cc": "an application, which runs three members",
     "examples/replicated_log.cc": "an application, which reads its input beside its ticks",
+    "examples/shards.cc": "an application, whose nodes have several threads",
     "transport/node/loop.h": "the loop thread",
     "transport/node/loop.cc": "the loop thread",
     "transport/link/security/certificate_files.cc": "reads files, which can block the event loop",

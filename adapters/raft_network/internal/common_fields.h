@@ -29,7 +29,7 @@ void CopyEntry(const EntryView& view, Entry* entry) {
   SetBytes<field::data>(entry, view.data);
 }
 
-// Only the ViewOf below accepts this argument, which shows whether a derived struct inherits it.
+// Only default functions accept this argument, which shows whether a derived struct inherits them.
 struct IsCommon {};
 
 template <typename Fields, typename Message>

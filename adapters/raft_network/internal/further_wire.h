@@ -45,6 +45,16 @@ struct ArrivedFields {
   FurtherFields beside;
 };
 
+// Returns the fields of `view` that say who has sent it to whom, which refer to no memory.
+inline MessageView NumbersOf(const MessageView& view) {
+  MessageView numbers;
+  numbers.type = view.type;
+  numbers.from = view.from;
+  numbers.to = view.to;
+  numbers.term = view.term;
+  return numbers;
+}
+
 inline bool EntriesHaveBytes(const FurtherFields& further) {
   size_t bytes = 0;
   for (const std::string& each : further.of_entries) bytes |= each.size();

@@ -5,97 +5,83 @@
 //
 // A removed member is told to shut down, so a wrong removal is much worse than a missed one.
 
+#include <algorithm>
+#include <cstdint>
 #include <map>
-#include <mutex>
 #include <set>
 #include <utility>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "adapters/raft_network/internal/conf_state.h"
 #include "transport/election.h"
 #include "transport/types.h"
 
 namespace hawser::raft_network_internal {
 
-inline constexpr GroupId kGroup = 0;
-// A joint configuration needs a majority of each set of voters. The verdict judges each group by
-// itself, so the outgoing voters are a group of their own, which has no messages.
-inline constexpr GroupId kOutgoingGroup = 1;
-
-// Returns the members of kGroup.
-inline std::vector<GroupMember> MembersOf(const Configuration& lists) {
-  std::map<NodeId, bool> votes;
-  for (const auto* list : {&lists.learners, &lists.voters_outgoing, &lists.learners_next}) {
-    for (const NodeId node : *list) votes[node] = false;
+// Returns the ids in all lists.
+inline std::set<uint64_t> IdsOf(const Configuration& lists) {
+  std::set<uint64_t> ids;
+  for (const auto* list :
+       {&lists.voters, &lists.learners, &lists.voters_outgoing, &lists.learners_next}) {
+    ids.insert(list->begin(), list->end());
   }
-  for (const NodeId node : lists.voters) votes[node] = true;
+  return ids;
+}
+
+// Returns the nodes of the members, without those for which `node_of` returns 0.
+inline std::vector<GroupMember> MembersOf(const Configuration& lists,
+                                          absl::FunctionRef<NodeId(uint64_t)> node_of) {
+  std::map<NodeId, GroupMember> nodes;
+  for (const uint64_t id : IdsOf(lists)) {
+    const NodeId node = node_of(id);
+    if (node == 0) continue;
+    GroupMember& member = nodes.try_emplace(node, GroupMember{node, /*votes=*/false}).first->second;
+    member.votes |= std::count(lists.voters.begin(), lists.voters.end(), id) > 0;
+    member.votes_outgoing |=
+        std::count(lists.voters_outgoing.begin(), lists.voters_outgoing.end(), id) > 0;
+  }
   std::vector<GroupMember> members;
-  for (const auto& [node, is_voter] : votes) members.push_back({node, is_voter});
+  for (const auto& [node, member] : nodes) members.push_back(member);
   return members;
 }
 
-// Compares each ConfState with the previous one.
-//
-// Each RaftNetwork owns one. Must be used on the Raft's thread.
+// Returns true if `knowing` has a majority of the `voters` other than `self`. These voters can then
+// elect a leader without `self`.
+inline bool MajorityKnows(const std::vector<uint64_t>& voters, uint64_t self,
+                          const std::set<uint64_t>& knowing) {
+  std::set<uint64_t> remaining(voters.begin(), voters.end());
+  remaining.erase(self);
+  const auto knows = [&](uint64_t voter) { return knowing.count(voter) != 0; };
+  return 2 * static_cast<size_t>(std::count_if(remaining.begin(), remaining.end(), knows)) >
+         remaining.size();
+}
+
+// Compares each ConfState of a replica with the previous one. Not thread-safe.
 class Departures {
  public:
-  // Takes the next ConfState of the node `self`, and returns the ids that have left all its lists.
-  std::vector<NodeId> Update(NodeId self, const Configuration& lists) {
-    std::set<NodeId> members;
-    for (const GroupMember& member : MembersOf(lists)) members.insert(member.node);
-    const std::set<NodeId> before = std::exchange(members_, members);
+  // Takes the next ConfState of the replica `self`, and returns the ids that have left all its
+  // lists.
+  std::vector<uint64_t> Update(uint64_t self, const Configuration& lists) {
+    const std::set<uint64_t> before = std::exchange(members_, IdsOf(lists));
     const bool was_joint = std::exchange(joint_, !lists.voters_outgoing.empty());
-    // A node that is joining replays a history in which it had no part.
+    // A replica that is joining replays a history in which it had no part.
     if (before.count(self) == 0) return {};
-    // No change leaves no member, and only a joint one takes several away. A snapshot has at least
-    // its sender and its receiver. So the Raft has gone back to the beginning of its log.
-    if (members.empty() || (members.size() == 1 && before.size() > 2 && !was_joint)) return {};
-    std::vector<NodeId> departed;
-    for (const NodeId node : before) {
-      if (members.count(node) == 0) departed.push_back(node);
+    // No change leaves no member, and only a joint one takes several away: learners when it begins,
+    // and voters when it ends. A snapshot has at least its sender and its receiver. So the Raft has
+    // gone back to the beginning of its log.
+    const bool loses_several = members_.size() == 1 && before.size() > 2;
+    if (members_.empty() || (loses_several && !was_joint && !joint_)) return {};
+    std::vector<uint64_t> departed;
+    for (const uint64_t id : before) {
+      if (members_.count(id) == 0) departed.push_back(id);
     }
     return departed;
   }
 
  private:
-  std::set<NodeId> members_;
+  std::set<uint64_t> members_;
   bool joint_ = false;
-};
-
-// The ids whose connections are refused. Each RaftNetwork owns one. Thread-safe.
-class RemovedIds {
- public:
-  enum class Cause {
-    kRestored,  // The application has passed the id to Start.
-    kDeparted,  // The id has left the ConfState.
-  };
-
-  void Add(NodeId node, Cause cause) {
-    const std::lock_guard<std::mutex> lock(mutex_);
-    causes_.emplace(node, cause);
-  }
-
-  bool Contains(NodeId node) const {
-    const std::lock_guard<std::mutex> lock(mutex_);
-    return causes_.count(node) != 0;
-  }
-
-  bool HasCause(NodeId node, Cause cause) const {
-    const std::lock_guard<std::mutex> lock(mutex_);
-    const auto found = causes_.find(node);
-    return found != causes_.end() && found->second == cause;
-  }
-
-  std::set<NodeId> All() const {
-    const std::lock_guard<std::mutex> lock(mutex_);
-    std::set<NodeId> nodes;
-    for (const auto& [node, cause] : causes_) nodes.insert(node);
-    return nodes;
-  }
-
- private:
-  mutable std::mutex mutex_;
-  std::map<NodeId, Cause> causes_;
 };
 
 }  // namespace hawser::raft_network_internal

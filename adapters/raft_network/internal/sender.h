@@ -13,7 +13,6 @@
 #include "absl/strings/string_view.h"
 #include "absl/types/span.h"
 #include "adapters/raft_network/internal/further_wire.h"
-#include "adapters/raft_network/internal/members.h"
 #include "adapters/raft_network/internal/warnings.h"
 #include "codec/message_view.h"
 #include "transport/batch.h"
@@ -27,17 +26,21 @@ inline size_t EntryBytes(const MessageView& view) {
   return bytes;
 }
 
-// Collects the messages of a Ready, so that the transport gets them together.
-//
-// Each RaftNetwork owns one. Must be used on the Raft's thread.
+// Returns a Hold that keeps `owner`.
+inline Hold HoldOf(std::shared_ptr<const void> owner) {
+  using Owner = std::shared_ptr<const void>;
+  return {[](void* held) { delete static_cast<Owner*>(held); }, new Owner(std::move(owner))};
+}
+
+// Collects the messages of Readies, so that the transport gets them together. Not thread-safe.
 class Sender {
  public:
-  Sender(Transport* transport, Warnings* warnings) : transport_(transport), warnings_(warnings) {}
+  // A group, and the id of a replica in it.
+  using Unreachable = std::vector<std::pair<GroupId, uint64_t>>;
 
-  // Begins a Ready. Forgets the messages of one that an exception has interrupted.
-  void Begin() {
-    batch_.clear();
-    batch_bytes_ = 0;
+  void Begin(Transport* transport, Warnings* warnings) {
+    transport_ = transport;
+    warnings_ = warnings;
     storages_used_ = 0;
   }
 
@@ -50,37 +53,37 @@ class Sender {
   }
 
   // Adds a message, which must stay valid until Finish.
-  void Add(const MessageView& view) {
-    batch_.push_back({view.to, kGroup, view, {}});
+  void Add(NodeId node, GroupId group, const MessageView& view) {
+    batch_.push_back({node, group, view, {}});
     batch_bytes_ += EntryBytes(view);
     if (batch_bytes_ >= kBatchBytes) Flush();
   }
 
   // Sends a message behind those that were added. `owner` keeps its bytes valid until they are
   // sent.
-  void Lend(const MessageView& view, std::shared_ptr<void> owner) {
-    using Owner = std::shared_ptr<void>;
+  void Lend(NodeId node, GroupId group, const MessageView& view,
+            std::shared_ptr<const void> owner) {
     Flush();
-    const Hold hold = {[](void* held) { delete static_cast<Owner*>(held); },
-                       new Owner(std::move(owner))};
-    const SendResult result = transport_->Send(view.to, kGroup, view, hold);
-    OnResult(view, result);
+    const Hold hold = HoldOf(std::move(owner));
+    const SendResult result = transport_->Send(node, group, view, hold);
+    OnResult(group, view, result);
     if (result != SendResult::kAccepted) hold.release(hold.argument);
   }
 
   // Sends the messages that were added, and returns the members that the Raft must probe again.
-  std::vector<NodeId> Finish() {
+  Unreachable Finish() {
     Flush();
     return std::exchange(unreachable_, {});
   }
 
   // Logs that a message cannot be sent, and reports that to the Raft.
-  void Refuse(const MessageView& view, absl::string_view reason) {
+  void Refuse(GroupId group, const MessageView& view, absl::string_view reason) {
     const int type = static_cast<int>(view.type);
-    warnings_->Repeat(absl::StrCat("type ", type, " ", reason.substr(0, 16)),
-                      absl::StrCat("a message of type ", type, " (", MessageTypeName(view.type),
-                                   ") for member ", view.to, " cannot be sent: ", reason));
-    unreachable_.push_back(view.to);
+    warnings_->Repeat(
+        absl::StrCat("type ", type, " ", reason.substr(0, 16)),
+        absl::StrCat("a message of type ", type, " (", MessageTypeName(view.type), ") for ",
+                     MemberName(group, view.to), " cannot be sent: ", reason));
+    unreachable_.emplace_back(group, view.to);
   }
 
  private:
@@ -89,40 +92,43 @@ class Sender {
 
   void Flush() {
     if (batch_.size() == 1) {
-      batch_[0].result = transport_->Send(batch_[0].node, kGroup, batch_[0].message);
+      batch_[0].result = transport_->Send(batch_[0].node, batch_[0].group, batch_[0].message);
     } else if (!batch_.empty()) {
       transport_->SendBatch(absl::MakeSpan(batch_));
     }
-    for (const BatchMessage& each : batch_) OnResult(each.message, each.result);
+    for (const BatchMessage& each : batch_) OnResult(each.group, each.message, each.result);
     batch_.clear();
     batch_bytes_ = 0;
   }
 
-  void OnResult(const MessageView& view, SendResult result) {
+  void OnResult(GroupId group, const MessageView& view, SendResult result) {
     // The flow rules repair the gap. After a report, the Raft would fill the queue with copies.
     const bool is_full = result == SendResult::kQueueBytes || result == SendResult::kQueueMessages;
-    if (is_full && view.type == MessageType::kApp) return;
+    // Nor does a read that is refused say anything about the follower.
+    if (is_full && (view.type == MessageType::kApp || view.type == MessageType::kReadIndexResp)) {
+      return;
+    }
     switch (result) {
       case SendResult::kAccepted:
         return;
       case SendResult::kUnknownPeer:
-        return Refuse(view, "that member has no address, or was removed");
+        return Refuse(group, view, "that member has no address, or was removed");
       case SendResult::kLocalOnlyType:
-        return Refuse(view, "etcd-raft has no such type, or uses it only within a node");
+        return Refuse(group, view, "etcd-raft has no such type, or uses it only within a node");
       case SendResult::kMalformed:
-        return Refuse(view, "your ViewOf has set malformed fields");
+        return Refuse(group, view, "your ViewOf has set malformed fields");
       default:
-        return unreachable_.push_back(view.to);
+        unreachable_.emplace_back(group, view.to);
     }
   }
 
-  Transport* const transport_;
-  Warnings* const warnings_;
+  Transport* transport_ = nullptr;
+  Warnings* warnings_ = nullptr;
   std::deque<ViewStorage> storages_;
   size_t storages_used_ = 0;
   std::vector<BatchMessage> batch_;
   size_t batch_bytes_ = 0;
-  std::vector<NodeId> unreachable_;
+  Unreachable unreachable_;
 };
 
 }  // namespace hawser::raft_network_internal

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <map>
+#include <mutex>
 #include <string>
 
 #include "absl/status/status.h"
@@ -15,7 +16,11 @@
 
 namespace hawser::raft_network_internal {
 
-// Each RaftNetwork owns one. Must be used on the Raft's thread.
+inline std::string MemberName(GroupId group, uint64_t replica) {
+  return absl::StrCat("member ", replica, group == 0 ? "" : absl::StrCat(" of group ", group));
+}
+
+// Each RaftGroups owns one. Thread-safe.
 class Warnings {
  public:
   // `options` must outlive this object.
@@ -32,12 +37,15 @@ class Warnings {
 
   // Writes the first and each hundredth line of a kind. There must be few kinds.
   void Repeat(const std::string& kind, absl::string_view text) {
+    std::unique_lock<std::mutex> lock(mutex_);
     const uint64_t count = ++counts_[kind];
+    lock.unlock();
     if (LogThis(count)) Write(absl::StrCat(text, " (", count, " so far)"));
   }
 
  private:
   const Options* const options_;
+  std::mutex mutex_;
   std::map<std::string, uint64_t> counts_;
 };
 

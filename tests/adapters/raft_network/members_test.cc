@@ -33,6 +33,17 @@ TEST(DeparturesTest, ClusterCanShrinkToOneMember) {
   EXPECT_EQ(RemovedBy(1, {{{1}, {}, {1, 2, 3}, {}}, Voters({1})}), (Ids{2, 3}));
 }
 
+TEST(DeparturesTest, OnlyVoterRemovesSeveralLearnersWhenAJointChangeBegins) {
+  EXPECT_EQ(RemovedBy(1, {{{1}, {2, 3}, {}, {}}, {{1}, {}, {1}, {}}}), (Ids{2, 3}));
+}
+
+TEST(MajorityKnowsTest, OnlyTheOtherVotersCount) {
+  EXPECT_FALSE(MajorityKnows({1, 4, 5}, /*self=*/2, {2, 3, 4}));
+  EXPECT_TRUE(MajorityKnows({1, 4, 5}, /*self=*/2, {4, 5}));
+  EXPECT_FALSE(MajorityKnows({1, 2, 3}, /*self=*/3, {1, 3}));
+  EXPECT_FALSE(MajorityKnows({}, /*self=*/3, {1}));
+}
+
 TEST(DeparturesTest, SnapshotCanSkipSeveralChanges) {
   EXPECT_EQ(RemovedBy(1, {Voters({1, 2, 3}), Voters({1, 4})}), (Ids{2, 3}));
 }
