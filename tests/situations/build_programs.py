@@ -1,4 +1,4 @@
-"""Builds the member for C-Raft."""
+"""Builds the members for C-Raft and for RaftNetwork."""
 
 import os
 import sys
@@ -10,4 +10,5 @@ from builds import Build  # noqa: E402
 
 if __name__ == "__main__":
     with installed.temporary_installation() as (_, prefix):
-        Build(Path.cwd(), Path(sys.argv[1]), Path(prefix)).build_member("libraft")
+        for raft in ("libraft", "raft-network"):
+            Build(Path.cwd(), Path(sys.argv[1]), Path(prefix)).build_member(raft)

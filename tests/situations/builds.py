@@ -71,6 +71,8 @@ class Build:
                                  make_etcd_module(Path(module), str(self.prefix)))
         elif raft == "libraft":
             self._compile(member, raft, ["hawser-raft"], [])
+        elif raft == "raft-network":
+            self._compile(member, "raft_network", ["hawser-raft-network"], ["-pthread"])
         elif raft == "nuraft":
             self._compile(member, raft, [], [*(toolchains.flags_for_nuraft() or []), "-lnuraft",
                                              "-lssl", "-lcrypto", "-pthread"])

@@ -161,6 +161,15 @@ class RaftRs(Cluster):
         self.situations("shutdown_leader_slow_link")
 
 
+class RaftNetwork(Cluster):
+    raft, programs = "raft-network", "tests/situations/programs"
+    soak_flags = ("--seed=18", CARD)
+    soak_properties = "(?s)card, self-check.*joint changes: .*snapshots from disk: "
+
+    def test_soak_with_one_group(self) -> None:
+        self.soak("TLS, self-check, proxies, one group", "--seed=20")
+
+
 class Nuraft(Adapter):
     raft, programs = "nuraft", os.environ.get("PROGRAMS", "")  # nuraft_test.py builds them.
     soak_flags, soak_properties = ("--seed=29",), "host names, lease reads"

@@ -21,7 +21,7 @@ import toolchains
 import waiting
 from driver import network, side_by_side
 from driver.member import Program
-from soak import builds, groups
+from soak import builds, groups, shards
 from soak.plan import ROTATION, Plan, plan_of
 from soak.progress import OUTAGE_S
 from soak.rafts import RAFTS, Raft
@@ -132,7 +132,7 @@ def soak(raft: Raft, programs: Programs, arguments: argparse.Namespace) -> Itera
     deadline = begin + 60 * arguments.minutes
     seeds_min = ROTATION if arguments.minutes >= MINUTES else 1
     over = "" if arguments.transport == "hawser" else "the stock transport, with the faults of "
-    excused = 0
+    total = Tally()
     for count, seed in enumerate(itertools.count(arguments.seed), 1):
         plan = possible_plan(raft, seed, programs)
         print(f"{raft.name} seed {seed}: {over}{plan}", flush=True)
@@ -143,14 +143,16 @@ def soak(raft: Raft, programs: Programs, arguments: argparse.Namespace) -> Itera
             raise Broken(f"after {time.monotonic() - begin:.0f} s: {broken}\n"
                          f"    To repeat the run: {command_for(raft, seed, arguments)}") from None
         yield tally
-        excused += tally.excused
+        total += tally
         if programs.groups and seed % groups.SEED_STEP == 0:
             soak_groups(raft, programs, seed, arguments)
-        if time.monotonic() > deadline and count >= (ROTATION if excused else seeds_min):
+        if time.monotonic() > deadline and count >= (ROTATION if total.excused else seeds_min):
             break
-    if 3 * excused > count:
-        raise Broken(f"inconclusive: {excused} of {count} clusters have failed over both "
+    if 3 * total.excused > count:
+        raise Broken(f"inconclusive: {total.excused} of {count} clusters have failed over both "
                      "transports, because of the Raft or of a busy machine")
+    if raft.has_shards and arguments.minutes >= MINUTES:
+        shards.check_counts(total.events)
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -185,6 +187,10 @@ def parse_arguments() -> argparse.Namespace:
         parser.error(f"unknown Raft {min(unknown)}; there are: {', '.join(RAFTS)}")
     if not (arguments.minutes > 0 and arguments.outage_s > 0) or arguments.jobs < 1:
         parser.error("--minutes, --outage-s and --jobs must be positive")
+    if arguments.transport == "own":
+        without_stock = {name for name, raft in RAFTS.items() if raft.has_shards}
+        if named := without_stock.intersection(arguments.rafts):
+            parser.error(f"{min(named)} has no stock transport")
     if arguments.built and len(arguments.rafts) != 1:
         parser.error("--built needs the name of one Raft")
     is_built_hawser = arguments.built and arguments.transport == "hawser"
@@ -207,7 +213,8 @@ def find_programs(arguments: argparse.Namespace) -> tuple[dict[str, Programs], i
         prefix, path = arguments.built
         program = Program(prefix, path, arguments.transport)
         return {arguments.rafts[0]: Programs(program, card=arguments.card, own=arguments.own)}, 0
-    names = list(dict.fromkeys(arguments.rafts or RAFTS))
+    names = [name for name in dict.fromkeys(arguments.rafts or RAFTS)
+             if arguments.transport == "hawser" or not RAFTS[name].has_shards]
     skipped = "nuraft" in names and not builds.has_nuraft()
     if skipped:
         if arguments.rafts:
@@ -237,7 +244,7 @@ def main() -> int:
         name: partial(soak, RAFTS[name], each, arguments) for name, each in programs.items()}
     failed = side_by_side.run(jobs, arguments.jobs, arguments.seed, add)
     for name, tally in tallies.items():
-        print(f"{'FAILED' if name in failed else 'ok':6} {name:9} {tally}")
+        print(f"{'FAILED' if name in failed else 'ok':6} {name:12} {tally}")
     print(f"{len(programs) - len(failed)} passed, {len(failed)} failed, {skipped:d} skipped")
     return 1 if failed else 0
 

@@ -135,7 +135,7 @@ PARTS = (
     Part("etcd", "etcd over Hawser",
          (*_below("adapters/etcd", "tests/adapters/etcd"), *_ETCD_SITUATIONS),
          rafts=("etcd",)),
-    Part("libraft", "C-Raft over Hawser, and the key-value store",
+    Part("libraft", "C-Raft over Hawser, the key-value store, and the soak of RaftNetwork",
          _below("adapters/libraft", "tools/kv_demo", "tests/adapters/libraft",
                 "tests/situations", "tests/tools/kv_demo"),
          without=(*_GO_SITUATIONS, *_RUST_SITUATIONS, *_ETCD_SITUATIONS), rafts=("libraft",),

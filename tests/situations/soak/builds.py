@@ -11,11 +11,12 @@ import toolchains
 from builds import ROOT, Build, run
 from driver.member import Program
 from soak import groups
+from soak.rafts import RAFTS
 from soak.site import Programs
 
 # The part of tools/test whose packages a member needs.
 PACKAGE_GROUPS = {"hashicorp": "go", "openraft": "rust", "raft-rs": "rust", "nuraft": "nuraft",
-                  "etcd": "etcd", "libraft": "libraft"}
+                  "etcd": "etcd", "libraft": "libraft", "raft-network": "libraft"}
 # Over the stock transport of etcd 3.4, a former leader can stay behind for good on a slow link.
 MEMBERS_FOR_MOVES = {"etcd": "newest_etcd"}
 
@@ -40,14 +41,16 @@ def programs_of(rafts: list[str], transport: str, earlier: str,
     checkout = hashlib.sha256(os.fsencode(ROOT)).hexdigest()[:12]
     current = Build(ROOT, Path(toolchains.CACHE) / "soak" / f"checkout_{checkout}")
     card = current.directory / "libhawser_card.so" if transport == "hawser" else None
-    wants_release = transport == "hawser" and earlier != "none"
+    members = [*rafts, *filter(None, map(MEMBERS_FOR_MOVES.get, rafts))]
+    # These members exist in earlier releases, and have a stock transport.
+    adapted = [raft for raft in members if raft not in RAFTS or not RAFTS[raft].has_shards]
+    wants_release = transport == "hawser" and earlier != "none" and adapted
     release = releases.find(earlier) if wants_release else None
     if wants_release and not release and earlier != releases.LAST_RELEASE:
         sys.exit(f"tools/soak: --earlier: the repository has no commit {earlier}")
-    members = [*rafts, *filter(None, map(MEMBERS_FOR_MOVES.get, rafts))]
 
     def own(raft: str) -> Path | None:
-        return current.member(raft, "own") if transport == "hawser" else None
+        return current.member(raft, "own") if transport == "hawser" and raft in adapted else None
 
     if not is_built:
         if wants_release and not release:
@@ -58,7 +61,7 @@ def programs_of(rafts: list[str], transport: str, earlier: str,
         if card:
             build_card(card)
         if release:
-            releases.build(release, members)
+            releases.build(release, adapted)
         for raft in members:
             current.build_member(raft, transport)
             if transport == "hawser":

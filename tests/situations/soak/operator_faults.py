@@ -93,9 +93,9 @@ def _await_change(what: str, look: Callable[[], None]) -> None:
         raise Stalled("change of members", str(late)) from None
 
 
-def replace_member(storm: Storm, rng: random.Random, seconds: float) -> None:
+def replace_member(storm: Storm, rng: random.Random, seconds: float, is_required: bool) -> None:
     """Adds a member and removes another one. This can go on after the other faults."""
-    if storm.ending.wait(rng.uniform(0, seconds / 2)):
+    if storm.ending.wait(rng.uniform(0, seconds / 2)) and not is_required:
         return
     cluster = storm.cluster
     new = cluster.new_member(cluster.new_host())

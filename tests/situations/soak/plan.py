@@ -73,6 +73,7 @@ class Plan:
     disks_fail: bool = False
     has_snapshots: bool = True
     changes_members: bool = True
+    one_group: bool = False  # The member uses RaftNetwork instead of RaftGroups.
     append_bytes: int | None = None  # The size at which the adapter for C-Raft cuts appends.
     options: dict[str, object] = field(default_factory=dict)  # Further options of Hawser.
     # The message_bytes_max of one member, if that is lower than at the others.
@@ -87,7 +88,8 @@ class Plan:
                  "handed connections": self.handed, "moves in and out": self.moves,
                  "self-check": self.self_check, "host names": self.names, "proxies": self.proxies,
                  "lease reads": self.lease, f"path ({self.path})": self.path,
-                 "competing flow": self.competing_flow, "failing disks": self.disks_fail}
+                 "competing flow": self.competing_flow, "failing disks": self.disks_fail,
+                 "one group": self.one_group}
         values: dict[str, object] = {
             "compression": self.compression, "fast_election": self.fast_election,
             "election_ms": self.election_ms, "append_bytes_max": self.append_bytes, **self.options,
@@ -214,7 +216,8 @@ def plan_of(raft: Raft, seed: int) -> Plan:
     plan.fast_election = rng.choice(raft.fast_election)
     plan.election_ms = rng.choice(raft.election_ms)
     plan.tls = seed % 4 < 2
-    plan.earlier_member = seed % 5 == 0
+    plan.earlier_member = seed % 5 == 0 and not raft.has_shards
+    plan.one_group = seed % 5 == 0 and raft.has_shards
     plan.self_check = rng.random() < 0.5
     plan.lease = raft.lease is not None
     plan.disks_fail = raft.has_storage and seed % 2 == 0

@@ -59,6 +59,9 @@ class Raft:
     needs_disk_guard: bool = False
     # True if a leader commits only when a majority has its last entry, as in libraft 0.15.
     needs_pauses: bool = False
+    # True for the Raft of these tests, which has neither a stock transport nor a member in the last
+    # release. It gets the checks of shards.py.
+    has_shards: bool = False
 
 
 RAFTS = {raft.name: raft for raft in (
@@ -75,4 +78,6 @@ RAFTS = {raft.name: raft for raft in (
     # An entry without data begins the term of a leader. Groups that sleep need evidence.
     Raft("raft-rs", bytes_min=1, merge_runs=("true", "false"), fast_election=("on", "direct"),
          has_reads=False, is_example=True),
+    Raft("raft-network", bytes_min=1, merge_runs=("true", "false"), fast_election=("on", "direct"),
+         election_ms=(1000, 2000), has_shards=True),
 )}

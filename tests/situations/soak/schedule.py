@@ -92,9 +92,10 @@ def _choose(storm: Storm, seconds: float) -> list[Callable[[], None]]:
     if plan.disks_fail:
         work.append(partial(_repeat, storm, FULL_DISK, "full disks", FAILING_DISK_PAUSE_S))
         work.append(partial(_repeat, storm, FAILING_WRITES, "failing writes", FAILING_DISK_PAUSE_S))
-    if rng.random() < 0.4 and plan.changes_members:
+    lacks_joint_change = plan.raft.has_shards and len(storm.cluster.created) == plan.members
+    if (rng.random() < 0.4 or lacks_joint_change) and plan.changes_members:
         work.append(partial(operator_faults.replace_member, storm, storm.generator("members"),
-                            seconds))
+                            seconds, is_required=lacks_joint_change))
     return work
 
 

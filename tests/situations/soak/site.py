@@ -83,6 +83,7 @@ class Site:
             "MEMBER_NODES": ",".join(map(address_of_host, range(1, plan.members + STORMS + 1))),
             "MEMBER_HANDED": "1" if plan.handed else "",
             "MEMBER_LEASE": "1" if plan.lease else "",
+            "MEMBER_GROUPS": "1" if plan.one_group else "",
             "MEMBER_APPEND_BYTES": str(plan.append_bytes or ""),
             "HAWSER_SELF_CHECK": "1" if plan.self_check else "0",
             # Memory that is used after it was freed has other bytes.
