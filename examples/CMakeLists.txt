@@ -28,6 +28,10 @@ find_package(Threads REQUIRED)
 add_executable(ready_loop ready_loop.cc)
 target_link_libraries(ready_loop PRIVATE hawser::raft_network${suffix} Threads::Threads)
 
+# A store with many shards and snapshots from disk, over RaftGroups.
+add_executable(shards shards.cc)
+target_link_libraries(shards PRIVATE hawser::raft_network${suffix} Threads::Threads)
+
 # Two nodes that exchange raftpb messages.
 add_executable(two_nodes_raftpb two_nodes_raftpb.cc)
 target_link_libraries(two_nodes_raftpb PRIVATE hawser::raftpb${suffix})

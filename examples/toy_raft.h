@@ -1,26 +1,27 @@
 #ifndef HAWSER_EXAMPLES_TOY_RAFT_H_
 #define HAWSER_EXAMPLES_TOY_RAFT_H_
 
-// Stands in for your port of etcd-raft in ready_loop.cc. It has the messages and the interface of
-// such a port, but member 1 always leads, and there are no terms, snapshots or joint changes.
+// Stands in for your port of etcd-raft in ready_loop.cc and shards.cc. It has the messages and the
+// interface of such a port, but member 1 always leads, and there are no terms or joint changes.
 
 #include <algorithm>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 namespace toy {
 
-enum MessageType { MsgApp = 3, MsgAppResp = 4 };
+enum MessageType { MsgApp = 3, MsgAppResp = 4, MsgSnap = 7 };
 enum EntryType { EntryNormal = 0, EntryConfChange = 1 };
 
 struct Entry {
   EntryType type = EntryNormal;
   uint64_t term = 1;
   uint64_t index = 0;
-  std::string data;  // A change has the id of the member that it removes.
+  std::string data;  // A change has the id of the member that it removes, or of a new one.
 };
 
 struct ConfState {
@@ -54,6 +55,7 @@ struct Message {
 struct Ready {
   std::vector<Message> messages;
   std::vector<Entry> committed_entries;
+  std::optional<Snapshot> snapshot;  // Must be installed before the messages are sent.
 };
 
 class RawNode {
@@ -77,6 +79,10 @@ class RawNode {
 
   void Step(Message message) {
     if (message.type == MsgApp) return OnAppend(std::move(message));
+    if (message.type == MsgSnap) return OnSnapshot(std::move(message));
+    if (message.reject && match_[message.from] < snapshot_.metadata.index) {
+      return SendSnapshot(message.from);
+    }
     if (message.reject) {
       ReportUnreachable(message.from);
       return SendAppend(message.from);
@@ -86,13 +92,29 @@ class RawNode {
   }
 
   void ReportUnreachable(uint64_t node) { sent_[node] = match_[node]; }
-  void ReportSnapshot(uint64_t /*node*/, bool /*succeeded*/) {}
+
+  void ReportSnapshot(uint64_t node, bool succeeded) {
+    const uint64_t index = std::exchange(pending_snapshot_[node], 0);
+    if (succeeded) match_[node] = std::max(match_[node], index);
+    ReportUnreachable(node);
+  }
+
+  // Sends a snapshot from now on in place of the entries up to `index`, which was applied last.
+  void Compact(uint64_t index, std::string data) {
+    snapshot_ = {std::move(data), {members_, index, 1}};
+  }
 
   Ready TakeReady() { return std::exchange(ready_, {}); }
 
   const ConfState& ApplyConfChange(const Entry& change) {
     std::vector<uint64_t>& ids = members_.voters;
-    ids.erase(std::remove(ids.begin(), ids.end(), std::stoull(change.data)), ids.end());
+    const uint64_t id = std::stoull(change.data);
+    const auto found = std::find(ids.begin(), ids.end(), id);
+    if (found == ids.end()) {
+      ids.push_back(id);
+    } else {
+      ids.erase(found);
+    }
     return members_;
   }
 
@@ -113,10 +135,29 @@ class RawNode {
   }
 
   void SendAppend(uint64_t node) {
-    Message& append = NewMessage(MsgApp, node, std::exchange(sent_[node], log_.size()));
+    const uint64_t sent = std::exchange(sent_[node], log_.size());
+    Message& append = NewMessage(MsgApp, node, std::max(sent, snapshot_.metadata.index));
     append.log_term = append.index == 0 ? 0 : 1;
     append.commit = commit_;
     append.entries.assign(log_.begin() + append.index, log_.end());
+  }
+
+  void SendSnapshot(uint64_t node) {
+    if (pending_snapshot_[node] != 0) return;
+    pending_snapshot_[node] = snapshot_.metadata.index;
+    NewMessage(MsgSnap, node, 0).snapshot = snapshot_;
+  }
+
+  void OnSnapshot(Message snap) {
+    if (snap.snapshot.metadata.index > log_.size()) {
+      snapshot_ = std::move(snap.snapshot);
+      members_ = snapshot_.metadata.conf_state;
+      commit_ = snapshot_.metadata.index;
+      log_.resize(commit_);
+      ready_.committed_entries.clear();
+      ready_.snapshot = snapshot_;
+    }
+    NewMessage(MsgAppResp, snap.from, log_.size());
   }
 
   void OnAppend(Message append) {
@@ -147,6 +188,8 @@ class RawNode {
   std::vector<Entry> log_;
   uint64_t commit_ = 0;
   std::map<uint64_t, uint64_t> sent_, match_;  // The last index of each member.
+  Snapshot snapshot_;
+  std::map<uint64_t, uint64_t> pending_snapshot_;  // The index that travels to each member, or 0.
   Ready ready_;
 };
 

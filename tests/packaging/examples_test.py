@@ -127,6 +127,15 @@ class ExamplesTest(unittest.TestCase):
         self.assertRegex(output, r"1000 writes took \d+ us each\n")
         self.assertEqual(["3"], re.findall(r"member (\d) was removed", output))
 
+    def check_shards(self, program: str) -> None:
+        data = os.path.join(self.scratch, "shards")
+        self.assertIn("nodes 1, 2 and 4 have equal states\n", self.output_of(program, data))
+        # Entry 5 of shard 63 has added node 4, so that snapshot has come from the leader.
+        self.assertEqual(["key127", "key191", "key255", "key63"],
+                         installed.files_below(f"{data}/node4/63/5"))
+        self.assertEqual([], installed.files_below(f"{data}/node3"))
+        shutil.rmtree(data)
+
     def needs_hawser(self, program):
         dynamic = installed.run(["readelf", "-d", program])
         return "[libhawser" in dynamic
@@ -144,6 +153,7 @@ class ExamplesTest(unittest.TestCase):
         self.check_one_server(os.path.join(build, "one_server"))
         self.check_members(os.path.join(build, "member"))
         self.check_ready_loop(os.path.join(build, "ready_loop"))
+        self.check_shards(os.path.join(build, "shards"))
         return [self.needs_hawser(os.path.join(build, program))
                 for program in ("hello", "two_nodes_raftpb", "one_server", "member")]
 
@@ -371,7 +381,7 @@ class ExamplesTest(unittest.TestCase):
     def test_documentation_is_installed(self):
         files = installed.files_below(os.path.join(self.prefix, "share/doc/hawser"))
         for path in ("LICENSE", "operating/alerts.yml", "stream.svg", "examples/hello.cc",
-                     "examples/member.c", "examples/ready_loop.cc"):
+                     "examples/member.c", "examples/ready_loop.cc", "examples/shards.cc"):
             self.assertIn(path, files)
 
     def test_admin_proto_compiles(self):

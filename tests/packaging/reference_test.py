@@ -58,7 +58,8 @@ class ReferenceTest(unittest.TestCase):
         self.assertRegex(pages["structhawser__record.html"], r"group The Raft group")
         self.assertIn("hawser_create", pages["hawser_8h.html"])
         for name in ("classhawser_1_1admin_1_1AdminServer", "classhawser_1_1NuRaftTransport",
-                     "classhawser_1_1RaftNetwork", "hawser__raft__io_8h"):
+                     "classhawser_1_1RaftNetwork", "classhawser_1_1RaftGroups",
+                     "structhawser_1_1RaftCallbacks", "hawser__raft__io_8h"):
             self.assertIn(f"{name}.html", pages)
 
 

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 # The Abseil libraries that the public headers use.
 ABSL = ("absl_any_invocable absl_core_headers absl_span absl_status absl_statusor absl_strings "
         "absl_time")
+ABSL_OF_RAFT_NETWORK = "absl_algorithm_container absl_cleanup absl_function_ref"
 ABSL_OF_ARCHIVE = f"{ABSL} absl_flat_hash_map"
 TRANSPORT_NEEDS = "libnghttp2 libzstd protobuf libssl libcrypto"
 STATUS_PAGE_NEEDS = "gnutls libmicrohttpd prometheus-cpp-core"
@@ -57,7 +58,7 @@ def shared_packages(layout: Layout) -> dict[str, Fields]:
         "hawser-c": {"Libs": f"{search} -lhawser_c"},
         "hawser-raft": {"Requires": "raft libuv", "Requires.private": "hawser",
                         "Libs": f"{search} -lhawser_raft"},
-        "hawser-raft-network": {"Requires": "hawser"},
+        "hawser-raft-network": {"Requires": f"hawser {ABSL_OF_RAFT_NETWORK}"},
         "hawser-raftpb": {"Requires": "hawser protobuf", "Libs": "${libdir}/libhawser_raftpb.a"},
     }
 
@@ -99,7 +100,7 @@ def static_packages(layout: Layout) -> dict[str, Fields]:
         "hawser-c": static_c_package(with_admin="hawser-admin" not in layout.missing),
         "hawser-raft": {"Requires": "hawser-static raft libuv",
                         "Libs": "${libdir}/libhawser_raft.a -lstdc++ -lm"},
-        "hawser-raft-network": {"Requires": "hawser-static"},
+        "hawser-raft-network": {"Requires": f"hawser-static {ABSL_OF_RAFT_NETWORK}"},
         "hawser-raftpb": {"Requires": "hawser-static protobuf",
                           "Libs": "${libdir}/libhawser_raftpb.a"},
     }
