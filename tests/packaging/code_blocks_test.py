@@ -13,6 +13,7 @@ SOURCES = {
     "docs/c_api.md": ("examples/snapshot_pipe.c",),
     "docs/go.md": ("adapters/go/examples/echo/main.go",),
     "docs/hashicorp.md": ("adapters/go/hashicorp/example_test.go",),
+    "docs/many_groups.md": ("examples/shards.cc",),
     "docs/openraft.md": ("adapters/rust/hawser-openraft/examples/three_servers.rs",
                          "adapters/rust/hawser-openraft/tests/network/programs.rs"),
     "docs/rust.md": ("adapters/rust/hawser/examples/echo.rs",
