@@ -224,7 +224,8 @@ class RaftGroups : private RaftHandler {
   // Takes the group's ConfState: after AddGroup, after each applied change, and after each
   // installed snapshot. A replica that has left all its lists is removed: its messages are dropped
   // from now on, and its on_removed runs. Its id cannot return to the group. So pass the states in
-  // the order of the log, and begin with the one from which the Raft replays it.
+  // the order of the log, and begin with the one from which the Raft replays it. Sync the commit
+  // index of a removal first: after a power loss, this voter could need that replica again.
   //
   // If its fields have other names than in plain_fields.h, copy them to a struct with those names.
   // Otherwise, a struct fails the build, and a protobuf message removes nobody and logs a warning.

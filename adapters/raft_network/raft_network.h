@@ -116,7 +116,8 @@ class RaftNetwork {
   // snapshot. A member that has left all its lists is removed: its connections are refused from now
   // on, and its on_removed runs when a majority of the voters refuses them. Its id cannot be used
   // again. So pass the states in the order of the log, and begin with the one from which the Raft
-  // replays it.
+  // replays it. Sync the commit index of a removal first: after a power loss, this voter could need
+  // that member again.
   //
   // If its fields have other names than in plain_fields.h, copy them to a struct with those names.
   // Otherwise, a struct fails the build, and a protobuf message removes nobody and logs a warning.

@@ -223,11 +223,14 @@ TEST(RaftGroupsTest, FloodForAThreadThatHangsLeavesMemoryForOtherThreadsAndGroup
   response.context = {1};
   a.network.Send(0, response);
   a.network.Send(2, proposal);
-  ASSERT_TRUE(a.AwaitAcknowledged(2, 422));
+  PlainMessage append = Plain(MessageType::kApp, 1, 2);
+  append.entries = proposal.entries;
+  for (append.term = 1; append.term <= 10; ++append.term) a.network.Send(2, append);
+  ASSERT_TRUE(a.AwaitAcknowledged(2, 432));
   b.network.Deliver(0);
   EXPECT_LT(b.replicas[0].messages.size(), 60);
   EXPECT_EQ(b.replicas[0].messages.back().context, response.context);
-  EXPECT_EQ(b.replicas[2].messages.size(), 1);
+  EXPECT_EQ(b.replicas[2].messages.size(), 11);
 }
 
 TEST(RaftGroupsTest, UnknownReplicaIsNotReportedOnTheFormerThreadOfItsGroup) {

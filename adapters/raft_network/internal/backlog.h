@@ -49,7 +49,7 @@ class Backlog {
 
   void TakeSpareBytes(GroupId group, size_t bytes, size_t spare) {
     groups_[group].spare += bytes;
-    spare_taken_ += std::min(bytes, spare / kSpareShares);
+    spare_taken_ += std::min(bytes, spare / 4);  // One large message must not take all.
   }
 
   // Frees all places and bytes.

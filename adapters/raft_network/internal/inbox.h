@@ -51,7 +51,8 @@ struct Dropped {
 };
 
 // What the waiting messages of one of several threads can hold. Leases slow down a sender, but for
-// all threads, so a thread that is behind gets copies. Behind those, half as many are spare.
+// all threads, so a thread that is behind gets copies. Requests get only half of those. Behind
+// them, half as many are spare.
 struct InboxBytes {
   size_t leased = 0;
   size_t copied = 0;
@@ -136,7 +137,8 @@ class Inboxes {
     const int thread = ThreadOf(arrival->group, has_group ? found->second.get() : nullptr);
     Inbox& inbox = inboxes_[thread];
     const size_t spare = limits.copied / 2;
-    const bool needs_spare = bytes > 0 && inbox.bytes >= limits.leased + limits.copied &&
+    const size_t copied_max = limits.copied / (IsRequest(view.type) ? 2 : 1);
+    const bool needs_spare = bytes > 0 && inbox.bytes >= limits.leased + copied_max &&
                              (view.type == MessageType::kApp || IsRequest(view.type));
     const bool fits = !needs_spare || inbox.backlog.HasSpareBytes(arrival->group, view.type, spare);
     if (!is_known && !keeps_unknown_) {
