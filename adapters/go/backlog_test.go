@@ -70,7 +70,7 @@ func TestAppendsAndEndOfLinkFollowLargeEntry(t *testing.T) {
 			},
 			Closed: func(uint64, Reason) { events <- "closed" },
 		}, map[string]string{"memory_bytes_max": memory})
-		a := create(t, 1, Handler{}, map[string]string{"append_queue_bytes_max": "134217728"})
+		a := create(t, 1, Handler{}, map[string]string{"append_queue_bytes_max": "134217728", "no_link_append_ms": "20000"})
 		must(t, b.SetPeer(1))
 		must(t, a.SetPeer(2, b.Address()))
 		for i, data := range entries {

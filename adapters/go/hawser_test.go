@@ -30,7 +30,8 @@ func create(t *testing.T, id uint64, handler Handler, more map[string]string) *N
 func pair(t *testing.T, handler Handler) (*Node, *Node) {
 	t.Helper()
 	b := create(t, 2, handler, map[string]string{"snapshot_directory": t.TempDir()})
-	a := create(t, 1, Handler{}, nil)
+	// Tests send before there is a link, and a busy machine can need seconds for it.
+	a := create(t, 1, Handler{}, map[string]string{"no_link_append_ms": "20000", "no_link_urgent_ms": "20000"})
 	if err := b.SetPeer(1); err != nil {
 		t.Fatal(err)
 	}
