@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdio>
 #include <filesystem>
 #include <system_error>
 #include <utility>
@@ -68,6 +69,13 @@ bool SyncDirectory(int base, const std::string& path) {
   close(fd);
   errno = error;
   return synced;
+}
+
+void RemoveTree(const std::string& path) {
+  // remove_all needs a descriptor even for a file, and the lack of one can be the reason to remove.
+  if (std::remove(path.c_str()) == 0) return;
+  std::error_code ignored;
+  std::filesystem::remove_all(path, ignored);
 }
 
 // --- ArchiveReader ---

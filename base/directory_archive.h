@@ -100,6 +100,8 @@ bool WriteAhead(int fd, absl::string_view bytes);
 // Synchronizes the directory at `path`, which can be relative to the descriptor `base`. Returns
 // false and sets errno after an error.
 bool SyncDirectory(int base, const std::string& path);
+// Removes a file, or a directory with all its content, as far as that is possible.
+void RemoveTree(const std::string& path);
 
 }  // namespace hawser
 

@@ -8,10 +8,8 @@
 
 #include <cerrno>
 #include <cstdio>
-#include <filesystem>
 #include <memory>
 #include <random>
-#include <system_error>
 #include <utility>
 
 #include "absl/strings/match.h"
@@ -33,11 +31,6 @@ std::string NewName() {
   std::string name(kPrefix);
   for (int word = 0; word < 4; ++word) absl::StrAppend(&name, absl::Hex(random(), absl::kZeroPad8));
   return name;
-}
-
-void RemoveTree(const std::string& path) {
-  std::error_code ignored;
-  std::filesystem::remove_all(path, ignored);
 }
 
 void RemoveUnlessLocked(const std::string& path) {

@@ -2,10 +2,8 @@
 
 #include <algorithm>
 #include <cstddef>
-#include <filesystem>
 #include <memory>
 #include <string>
-#include <system_error>
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
@@ -13,6 +11,7 @@
 #include "absl/status/statusor.h"
 #include "base/check.h"
 #include "base/detached_thread.h"
+#include "base/directory_archive.h"
 #include "base/large_blocks.h"
 #include "base/mutex.h"
 #include "base/partial_file.h"
@@ -29,8 +28,7 @@ ContentWriter::Done RemoveIfRefused(std::string path, ContentWriter::Done done) 
     if (status.ok()) return std::exchange(done, nullptr)(std::move(status));
     // Removing a large file is slow, and the application's executor may have gone.
     DetachedThread()([path, done = std::exchange(done, nullptr), status]() mutable {
-      std::error_code ignored;
-      std::filesystem::remove_all(path, ignored);
+      RemoveTree(path);
       std::move(done)(std::move(status));
     });
   };

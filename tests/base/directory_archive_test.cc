@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <filesystem>
@@ -111,6 +112,18 @@ TEST_F(DirectoryArchiveTest, NoNameLeavesTheDirectory) {
     }
   }
   EXPECT_EQ(root_.Names(), (std::set<std::string>{"from", "to"}));
+}
+
+TEST_F(DirectoryArchiveTest, FileIsRemovedWithoutADescriptorAndATreeWithOne) {
+  rlimit before = {};
+  ASSERT_EQ(getrlimit(RLIMIT_NOFILE, &before), 0);
+  const rlimit none = {0, before.rlim_max};
+  ASSERT_EQ(setrlimit(RLIMIT_NOFILE, &none), 0);
+  RemoveTree(root_.Path("from/a.sst"));
+  ASSERT_EQ(setrlimit(RLIMIT_NOFILE, &before), 0);
+  EXPECT_FALSE(std::filesystem::exists(root_.Path("from/a.sst")));
+  RemoveTree(root_.Path("from"));
+  EXPECT_TRUE(root_.Names().empty());
 }
 
 TEST_F(DirectoryArchiveTest, MalformedArchivesAreRefused) {
