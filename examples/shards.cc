@@ -88,7 +88,10 @@ class Shard {
 
   // Takes a change of the members, or "KEY=VALUE" with a key of letters and digits.
   void Apply(const toy::Entry& entry) {
-    if (entry.type == toy::EntryConfChange) return raft_.ApplyConfChange(entry);
+    if (entry.type == toy::EntryConfChange) {
+      raft_.ApplyConfChange(entry);
+      return;
+    }
     const size_t equals = entry.data.find('=');
     state_[entry.data.substr(0, equals)] = entry.data.substr(equals + 1);
   }
