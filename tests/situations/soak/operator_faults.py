@@ -121,7 +121,8 @@ def replace_member(storm: Storm, rng: random.Random, seconds: float, is_required
     cluster.members.append(new)
     leaving = storm.victim(rng)
     storm.watcher.removal.set()
-    with storm.claimed(leaving), storm.noted(leaving, "removal", disturbs=cluster.members):
+    with (storm.claimed(leaving, outlasts=True),
+          storm.noted(leaving, "removal", disturbs=cluster.members)):
         _await_change(f"the removal of {leaving}", lambda: change("remove", leaving.number))
         cluster.members.remove(leaving)
         storm.ending.wait(rng.uniform(0, 3))

@@ -80,10 +80,21 @@ class Storm:
         self.note(f"{member}: end of {fault}")
 
     @contextmanager
-    def claimed(self, member: Member) -> Iterator[bool]:
-        """Keeps other faults from stopping a member. Yields False if it is too late for a fault."""
-        with self._claims[member]:
+    def claimed(self, member: Member, outlasts: bool = False) -> Iterator[bool]:
+        """Keeps other faults from stopping a member. Yields False if it is too late for a fault.
+
+        Waits beyond the end of the storm only if the caller `outlasts` it. Another caller can hold
+        a slow link, which could keep the removal that it waits for from being committed.
+        """
+        claim = self._claims[member]
+        while not claim.acquire(timeout=0.05):
+            if self.ending.is_set() and not outlasts:
+                yield False
+                return
+        try:
             yield member in self.cluster.members and not self.ending.is_set()
+        finally:
+            claim.release()
 
     def wait_for(self, is_done: Callable[[], bool], seconds: float) -> None:
         """Waits for a step of a fault, but not for long: other faults can prevent it."""
