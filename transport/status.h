@@ -134,9 +134,12 @@ struct LogStatus {
   uint64_t received_index = 0;
   // The last entry that the peer has, according to its last response (MsgAppResp).
   uint64_t confirmed_index = 0;
-  // True if the peer lacks entries, but Raft no longer sends it messages of this group: its replica
-  // was moved or deleted.
+  // True if the group has no list of members, and the peer lacks entries, but Raft no longer sends
+  // it messages of this group: its replica was moved or deleted.
   bool left = false;
+  // True if the group has a list of members that lacks the peer or this node.
+  bool not_member = false;
+  uint64_t led_term = 0;  // The last term in which the peer has sent an append to this node.
 };
 
 // How far a follower is behind in one Raft group.
@@ -319,6 +322,8 @@ struct PeerStatus {
   bool lacks_grpc = false;
   // The last such message of the past minute, unless the peer has raised its limit since.
   TooLargeMessage too_large;
+  // True if `rdma_text` is a cause that the peer has reported. It then begins with the peer's name.
+  bool rdma_text_is_reported = false;
 };
 
 // The state of one endpoint. The counters start when the transport is created.
@@ -348,6 +353,8 @@ struct GroupStatus {
   GroupId group = 0;
   uint64_t messages = 0;
   uint64_t bytes = 0;
+  // How often this node has left the group and joined it again meanwhile. Its log can then be new.
+  uint32_t restarts = 0;
 };
 
 // The Raft groups that have the same voters.
@@ -394,7 +401,8 @@ struct TransportStatus {
   std::vector<EndpointStatus> endpoints;
   std::vector<TransferStatus> transfers;
   // Up to 32 groups, the busiest first. If there have been more, only groups that have had about
-  // 1/256 of the messages or more, so none if many groups have the same load.
+  // 1/256 of the messages or more, so none if many groups have the same load. Omits the groups that
+  // this node has left (Transport::SetMembers).
   std::vector<GroupStatus> busiest_groups;
   // The processor time that compressing payloads has taken, for all peers together. Does not
   // include the work of the event loop for Compression::kStream.

@@ -177,6 +177,7 @@ void Core::WatchDeparted() {
 }
 
 void Core::SetMembers(GroupId group, absl::Span<const GroupMember> members) {
+  if (!members.empty() && turn_.members().HasLeft(group)) log_sweep_.Forget(group);
   if (turn_.members().Set(group, members)) elections_.OnVotersChanged(group);
   if (members.empty()) elections_.ReportLeader(group, /*leader=*/0, /*term=*/0);
   for (const GroupMember& member : members) {
@@ -414,6 +415,8 @@ void Core::Describe(TransportStatus* status) {
   status->refused = sessions_.refused();
   status->endpoints = shared_.endpoints->Describe();
   status->busiest_groups = shared_.groups.Busiest();
+  EraseIf(&status->busiest_groups,
+          [this](const GroupStatus& each) { return turn_.members().HasLeft(each.group); });
   if (started_ && !stopped_) log_sweep_.OnDescribe(status->busiest_groups);
   status->other_groups_led = log_sweep_.groups_led();
   for (const auto& [node, peer] : shared_.peers) {

@@ -8,6 +8,8 @@ namespace hawser {
 namespace {
 
 constexpr int64_t kSweepStepNs = 10 * kMs;
+// Nobody reads the status if no sweep has started for so long.
+constexpr int64_t kUnreadNs = 600000 * kMs;
 
 }  // namespace
 
@@ -18,6 +20,14 @@ void LogSweep::OnDescribe(absl::Span<const GroupStatus> busiest) {
   phase_ = Phase::kPeers;
   started_ns_ = now_ns;
   Step();
+}
+
+void LogSweep::Forget(GroupId group) {
+  ends_.Erase(group);
+  shared_->groups.Restart(group);
+  // Only sweeps free what a peer keeps about a forgotten group.
+  if (started_ns_ == 0 || shared_->turn->now_ns() - started_ns_ >= kUnreadNs) return;
+  for (const auto& [node, peer] : shared_->peers) peer->PrepareLogs()->Forget(group);
 }
 
 void LogSweep::Tick() {
@@ -51,7 +61,8 @@ bool LogSweep::SweepPeers(size_t* budget) {
 
 bool LogSweep::SweepEnds(size_t* budget) {
   const auto count = [this](GroupId group, const LogEnd& end) {
-    if (end.leads && !shared_->groups.IsListed(group)) ++groups_counted_;
+    const bool leads = end.leads && !shared_->turn->members().HasLeft(group);
+    if (leads && !shared_->groups.IsListed(group)) ++groups_counted_;
   };
   if (!ends_.Prune(shared_->turn->now_ns(), budget, count)) return false;
   groups_led_ = std::exchange(groups_counted_, 0);

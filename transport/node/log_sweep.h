@@ -31,6 +31,8 @@ class LogSweep {
 
   // Compares the logs of `busiest`, and starts a sweep of the others unless it is too early.
   void OnDescribe(absl::Span<const GroupStatus> busiest);
+  // Forgets the log of `group`, because a new replica takes the place of one that has left.
+  void Forget(GroupId group);
   // Continues a sweep. Must be called when timers run.
   void Tick();
 

@@ -1,7 +1,10 @@
 #include "transport/peer/follower_logs.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
+
+#include "base/erase_if.h"
 
 namespace hawser {
 namespace {
@@ -36,7 +39,7 @@ void FollowerLogs::Prepare(bool reachable) {
 
 void FollowerLogs::Look(absl::Span<const GroupStatus> busiest, LogEnds* ends) {
   for (const GroupStatus& group : busiest) {
-    const SlotState* const sent = send_->encoder(Lane::kAppend).StateOf(group.group);
+    const SlotState* const sent = Slot(kSentAppends, group.group);
     if (sent != nullptr) Compare(*sent, ends);
   }
 }
@@ -54,12 +57,13 @@ bool FollowerLogs::WalkSlots(Lane lane, size_t* budget, Visit visit) {
 
 bool FollowerLogs::Sweep(const GroupLoad& load, LogEnds* ends, size_t* budget) {
   const auto compare = [&](const SlotState& sent) {
-    if (!load.IsListed(sent.group)) AddToSweep(sent.group, Compare(sent, ends));
+    if (load.IsListed(sent.group) || Slot(kSentAppends, sent.group) == nullptr) return;
+    AddToSweep(sent.group, Compare(sent, ends));
   };
   // A former leader responds in the term of its successor, which may never have been its follower.
   const auto see_term = [&](const SlotState& sent) {
     LogEnd* const end = ends->Find(sent.group);
-    if (end == nullptr) return;
+    if (end == nullptr || Slot(kSentUrgent, sent.group) == nullptr) return;
     end->SeeTerm(sent.term);
     end->seen_ns = turn_->now_ns();
   };
@@ -75,7 +79,17 @@ bool FollowerLogs::Sweep(const GroupLoad& load, LogEnds* ends, size_t* budget) {
     if (!ends->empty() && !WalkSlots(Lane::kUrgent, budget, see_term)) return false;
     phase_ = Phase::kLags;
   }
-  if (!lags_.Prune(turn_->now_ns(), budget, [](GroupId, const Lag&) {})) return false;
+  if (phase_ == Phase::kLags) {
+    if (!lags_.Prune(turn_->now_ns(), budget, [](GroupId, const Lag&) {})) return false;
+    phase_ = Phase::kForgotten;
+  }
+  const auto keep_if_needed = [this](GroupId group, Forgotten& forgotten) {
+    if (IsConfirmationForgotten(group)) forgotten.seen_ns = turn_->now_ns();
+    for (const Table table : {kSentAppends, kSentUrgent, kReceivedAppends, kReceivedUrgent}) {
+      if (Slot(table, group) != AnySlot(table, group)) forgotten.seen_ns = turn_->now_ns();
+    }
+  };
+  if (!forgotten_.Prune(turn_->now_ns(), budget, keep_if_needed)) return false;
   phase_ = Phase::kAppends;
   return true;
 }
@@ -88,11 +102,13 @@ FollowerLogs::Distance FollowerLogs::Compare(const SlotState& sent, LogEnds* end
   end->SeeAppend(sent.term, sent.index);
   end->SeeTerm(ReceivedTerm(group));
   end->seen_ns = now_ns;
-  if (!end->leads) response_timer_->Cancel(group);
-  const uint64_t confirmed = responses().ConfirmedIndex(group);
+  const std::optional<bool> is_member = SharesGroup(group);
+  const bool follows = end->leads && is_member.value_or(true);
+  if (!follows) response_timer_->Cancel(group);
+  const uint64_t confirmed = ConfirmedIndex(group);
   // Without a confirmation, it is unknown what the peer has, unless it would have sent one.
   const bool known =
-      end->leads &&
+      follows &&
       (confirmed != 0 || (MessagesOfType(responses().counters(), MessageType::kAppResp) != 0 &&
                           !IsFull(responses().slots()) && !responses().slots().misses_groups()));
   if (!known || confirmed >= end->index) {
@@ -106,16 +122,16 @@ FollowerLogs::Distance FollowerLogs::Compare(const SlotState& sent, LogEnds* end
     lag->unanswered = confirmed != 0 ? 0 : std::min<uint64_t>(sent.index, sent.last_count);
   }
   // A peer that sends other messages of the group may have confirmed before the slot was opened.
-  const bool talks = responses().StateOf(group) != nullptr;
+  const bool talks = Slot(kReceivedUrgent, group) != nullptr;
   const uint64_t has_index = lag->base_index - (talks ? 0 : lag->unanswered);
   lag->seen_ns = now_ns;
   const bool moved = sent.index != lag->sent_index || has_index != lag->has_index;
   // OnSent has not noticed the messages of a group that was not watched.
-  if (moved || !lag->watched) {
+  if (moved || !lag->watched || is_member.has_value()) {
     lag->message_ns = now_ns;
     lag->left = false;
   }
-  lag->watched = !moved;
+  lag->watched = !moved && !is_member.has_value();
   lag->sent_index = sent.index;
   lag->has_index = has_index;
   if (has_index >= lag->lacks_index) {
@@ -129,6 +145,12 @@ FollowerLogs::Distance FollowerLogs::Compare(const SlotState& sent, LogEnds* end
   const int64_t member_ns = CheckMembership(group, confirmed != 0 && confirmed < sent.index, lag);
   if (lag->left) return {};
   return {true, end->index - has_index, std::max<int64_t>(member_ns - lag->lacks_ns, 0) / kMs};
+}
+
+std::optional<bool> FollowerLogs::SharesGroup(GroupId group) const {
+  const std::optional<bool> has_peer = turn_->members().Contains(group, peer_);
+  if (!has_peer.value_or(false)) return has_peer;
+  return turn_->members().Contains(group, turn_->options().node_id);
 }
 
 int64_t FollowerLogs::CheckMembership(GroupId group, bool owes_response, Lag* lag) {
@@ -153,10 +175,46 @@ void FollowerLogs::AddToSweep(GroupId group, const Distance& distance) {
   if (candidate.IsFurtherThan(found_.furthest)) found_.furthest = candidate;
 }
 
+void FollowerLogs::Forget(GroupId group) {
+  lags_.Erase(group);
+  EraseIf(&remembered_, [group](const LogStatus& log) { return log.group == group; });
+  for (const Table table : {kSentAppends, kSentUrgent, kReceivedAppends, kReceivedUrgent}) {
+    const SlotState* const slot = AnySlot(table, group);
+    if (slot == nullptr) continue;
+    Forgotten* const forgotten = forgotten_.FindOrAdd(group);
+    forgotten->slots[table] = {slot->term, slot->index};
+    forgotten->seen_ns = turn_->now_ns();
+  }
+}
+
+const SlotState* FollowerLogs::AnySlot(Table table, GroupId group) const {
+  const Lane lane =
+      table == kSentAppends || table == kReceivedAppends ? Lane::kAppend : Lane::kUrgent;
+  const bool is_sent = table == kSentAppends || table == kSentUrgent;
+  return is_sent ? send_->encoder(lane).StateOf(group) : receiver_->decoder(lane).StateOf(group);
+}
+
+const SlotState* FollowerLogs::Slot(Table table, GroupId group) const {
+  const SlotState* const slot = AnySlot(table, group);
+  const Forgotten* const forgotten = forgotten_.Find(group);
+  if (slot == nullptr || forgotten == nullptr) return slot;
+  return forgotten->slots[table] == std::pair(slot->term, slot->index) ? nullptr : slot;
+}
+
+bool FollowerLogs::IsConfirmationForgotten(GroupId group) const {
+  const Forgotten* const forgotten = forgotten_.Find(group);
+  const uint64_t index = forgotten == nullptr ? 0 : forgotten->slots[kReceivedUrgent].second;
+  return index != 0 && index == responses().ConfirmedIndex(group);
+}
+
+uint64_t FollowerLogs::ConfirmedIndex(GroupId group) const {
+  return IsConfirmationForgotten(group) ? 0 : responses().ConfirmedIndex(group);
+}
+
 uint64_t FollowerLogs::ReceivedTerm(GroupId group) const {
   uint64_t term = 0;
-  for (const Lane lane : {Lane::kUrgent, Lane::kAppend}) {
-    const SlotState* const received = receiver_->decoder(lane).StateOf(group);
+  for (const Table table : {kReceivedUrgent, kReceivedAppends}) {
+    const SlotState* const received = Slot(table, group);
     if (received != nullptr) term = std::max(term, received->term);
   }
   return term;
@@ -174,18 +232,22 @@ std::vector<LogStatus> FollowerLogs::Describe(absl::Span<const GroupStatus> busi
                      [&](const LogStatus& each) { return each.group == group.group; });
     LogStatus log = earlier == remembered_.end() ? LogStatus() : *earlier;
     log.group = group.group;
-    const SlotState* const sent = send_->encoder(Lane::kAppend).StateOf(log.group);
+    const SlotState* const sent = Slot(kSentAppends, log.group);
     if (sent != nullptr && sent->term != 0) {
       log.sent_term = sent->term;
       log.sent_index = sent->index;
     }
     log.received_term = std::max(log.received_term, ReceivedTerm(log.group));
-    if (log.sent_term + log.received_term == 0) continue;
-    const SlotState* const received = receiver_->decoder(Lane::kAppend).StateOf(log.group);
-    if (received != nullptr && received->term != 0) log.received_index = received->index;
-    const SlotState* const response = responses().StateOf(log.group);
+    log.not_member = !SharesGroup(log.group).value_or(true);
+    if (log.sent_term + log.received_term == 0 && !log.not_member) continue;
+    const SlotState* const received = Slot(kReceivedAppends, log.group);
+    if (received != nullptr && received->term != 0) {
+      log.led_term = received->term;
+      log.received_index = received->index;
+    }
+    const SlotState* const response = Slot(kReceivedUrgent, log.group);
     if (response != nullptr && (response->index != 0 || response->rejected)) {
-      log.confirmed_index = responses().ConfirmedIndex(log.group);
+      log.confirmed_index = ConfirmedIndex(log.group);
     }
     const Lag* const lag = lags_.Find(log.group);
     log.left = lag != nullptr && lag->left;

@@ -3,9 +3,12 @@
 
 // FollowerLogs finds the groups in which a peer is behind, and those that it has left.
 
+#include <array>
 #include <bitset>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
+#include <utility>
 #include <vector>
 
 #include "absl/base/optimization.h"
@@ -25,16 +28,20 @@ namespace hawser {
 // Compares what the codec knows about the logs of a peer with the ends of these logs.
 //
 // Messages only update the slots of the codec, as they must anyway. Sweep reads the slots, a few at
-// a time. Raft does not tell its transport that a replica was moved or deleted, but a leader keeps
-// sending messages to each of its followers. So a follower that lacks entries has left its group if
-// it could get messages of the group, and gets none.
+// a time. The members that the application has set decide whether the peer belongs to a group.
+// Without them, a follower that lacks entries has left its group if it could get messages of the
+// group, and gets none, because a leader keeps sending messages to each of its followers.
 // Each Peer has one instance. Loop thread only.
 class FollowerLogs {
  public:
   // Measurements of `response_timer` are ended if no response will come.
-  FollowerLogs(const Turn* turn, const SendStream* send, const FrameReceiver* receiver,
+  FollowerLogs(const Turn* turn, NodeId peer, const SendStream* send, const FrameReceiver* receiver,
                ResponseTimer* response_timer)
-      : turn_(turn), send_(send), receiver_(receiver), response_timer_(response_timer) {}
+      : turn_(turn),
+        peer_(peer),
+        send_(send),
+        receiver_(receiver),
+        response_timer_(response_timer) {}
   FollowerLogs(const FollowerLogs&) = delete;
   FollowerLogs& operator=(const FollowerLogs&) = delete;
 
@@ -57,6 +64,8 @@ class FollowerLogs {
   void Remember(const GroupLoad& load) { remembered_ = Describe(load.Busiest()); }
   // Undoes Remember, because the peer has a new process.
   void Forget() { remembered_.clear(); }
+  // Forgets what earlier messages have said about `group`, whose terms and indexes can start again.
+  void Forget(GroupId group);
 
   std::vector<LogStatus> Describe(absl::Span<const GroupStatus> busiest) const;
   // Returns the result of the last complete sweep.
@@ -85,7 +94,15 @@ class FollowerLogs {
     uint64_t entries = 0;
     int64_t age_ms = 0;
   };
-  enum class Phase : uint8_t { kAppends, kTerms, kLags };
+  enum class Phase : uint8_t { kAppends, kTerms, kLags, kForgotten };
+  // The tables of the codec that have a slot for a group.
+  enum Table : uint8_t { kSentAppends, kSentUrgent, kReceivedAppends, kReceivedUrgent, kTables };
+  // The term and the index in each slot of a group when it was forgotten. Only the codec may change
+  // a slot, so one that still has these values is ignored.
+  struct Forgotten {
+    std::array<std::pair<uint64_t, uint64_t>, kTables> slots{};
+    int64_t seen_ns = 0;
+  };
 
   static constexpr int kFilterBits = 12;
   using Filter = std::bitset<size_t{1} << kFilterBits>;
@@ -98,10 +115,20 @@ class FollowerLogs {
   bool WalkSlots(Lane lane, size_t* budget, Visit visit);
   // Updates `ends` and `lags_` for the group whose last append is `sent`.
   Distance Compare(const SlotState& sent, LogEnds* ends);
-  // Decides whether the peer has left `group`, in which it lacks entries. Returns until when it is
+  // Returns whether this node and the peer are both members of `group`, or nothing if the
+  // application has not set its members.
+  std::optional<bool> SharesGroup(GroupId group) const;
+  // Guesses whether the peer has left `group`, in which it lacks entries. Returns until when it is
   // known to have been a member.
   int64_t CheckMembership(GroupId group, bool owes_response, Lag* lag);
   void AddToSweep(GroupId group, const Distance& distance);
+  // Return the slot of `group`, or nullptr if there is none. Slot also ignores a forgotten one.
+  const SlotState* AnySlot(Table table, GroupId group) const;
+  const SlotState* Slot(Table table, GroupId group) const;
+  // A response to a heartbeat changes the term of a forgotten slot, but not its index.
+  bool IsConfirmationForgotten(GroupId group) const;
+  // Returns the last entry that the peer has confirmed, or 0.
+  uint64_t ConfirmedIndex(GroupId group) const;
   // Returns the highest term in the messages of the peer.
   uint64_t ReceivedTerm(GroupId group) const;
   // Returns true if a group may lack a slot in `slots`.
@@ -109,10 +136,12 @@ class FollowerLogs {
   const MessageDecoder& responses() const { return receiver_->decoder(Lane::kUrgent); }
 
   const Turn* const turn_;
+  const NodeId peer_;
   const SendStream* const send_;
   const FrameReceiver* const receiver_;
   ResponseTimer* const response_timer_;
   GroupTree<Lag> lags_;
+  GroupTree<Forgotten> forgotten_;
   std::vector<LogStatus> remembered_;
   bool reachable_ = false;
   // The number of appends and heartbeats at the last Prepare, and the time of that call.

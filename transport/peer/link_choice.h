@@ -120,6 +120,8 @@ class LinkChoice {
   // Returns why RDMA is not used, as the node has found it that knows best. The result is not empty
   // if `fallen_back` is true.
   std::string Cause(bool fallen_back) const;
+  // Returns true if Cause returns what the peer has reported.
+  bool IsCauseReported() const;
   // Logs a new cause, and notifies the peer of this node's own. Must be called whenever timers run.
   void Report(LinkKind used);
   // Returns true if there is an RDMA link, and it has carried a large frame in each direction.

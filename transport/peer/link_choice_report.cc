@@ -77,13 +77,15 @@ std::string LinkChoice::OwnCause() const {
   return is_slower ? "the RDMA path works, but has become slower than gRPC" : rdma_text_;
 }
 
-std::string LinkChoice::Cause(bool fallen_back) const {
+bool LinkChoice::IsCauseReported() const {
   // Only the node with the lower id makes attempts, and each node knows its own device.
   const bool peer_knows = paths_.remote().empty() || peer_ < turn_->options().node_id;
-  if (HasDevice() && peer_knows && !HasWorkingRdma() && !remote_notice_.cause.empty() &&
-      !IsEcho(remote_notice_.cause, rdma_text_)) {
-    return ReportedText(turn_->NameOf(peer_), remote_notice_.cause);
-  }
+  return HasDevice() && peer_knows && !HasWorkingRdma() && !remote_notice_.cause.empty() &&
+         !IsEcho(remote_notice_.cause, rdma_text_);
+}
+
+std::string LinkChoice::Cause(bool fallen_back) const {
+  if (IsCauseReported()) return ReportedText(turn_->NameOf(peer_), remote_notice_.cause);
   if (fallen_back && HasDevice() && paths_.remote().empty()) {
     return absl::StrCat("node ", turn_->NameOf(peer_),
                         " has no RDMA address any more; its status has the cause");

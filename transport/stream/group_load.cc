@@ -27,7 +27,7 @@ std::vector<GroupStatus> GroupLoad::Busiest() const {
   for (const Counter& counter : counters_) {
     if (!counter.listed) continue;
     groups.push_back({counter.group, counter.sent.messages - counter.unlisted.messages,
-                      counter.sent.bytes - counter.unlisted.bytes});
+                      counter.sent.bytes - counter.unlisted.bytes, counter.restarts});
   }
   std::sort(groups.begin(), groups.end(),
             [](const GroupStatus& a, const GroupStatus& b) { return a.messages > b.messages; });

@@ -36,6 +36,12 @@ class GroupLoad {
     if (ABSL_PREDICT_FALSE(until_sample_ <= 0 || (number == 0 && !crowded_))) Sample(group, sent);
   }
 
+  // Increases GroupStatus::restarts of `group`.
+  void Restart(GroupId group) {
+    const size_t number = cells_[CellOf(group)];
+    if (number != 0) ++counters_[number - 1].restarts;
+  }
+
   // Returns the listed groups, the busiest first, with what they have sent since they were listed.
   std::vector<GroupStatus> Busiest() const;
   bool IsListed(GroupId group) const {
@@ -52,6 +58,7 @@ class GroupLoad {
     uint64_t earlier = 0;        // The messages of earlier windows, of which older ones count less.
     uint32_t quiet_windows = 0;  // How many of the last windows in a row had almost no messages.
     bool listed = false;
+    uint32_t restarts = 0;
 
     uint64_t in_window() const { return sent.messages - window_start; }
     uint64_t weight() const { return earlier + in_window(); }

@@ -24,6 +24,11 @@ bool MemberTable::Set(GroupId group, absl::Span<const GroupMember> members) {
     const auto added = lists_.try_emplace(std::move(list), 0).first;
     if (added->second++ == 0) Count(added->first, 1);
     groups_.emplace(group, added);
+    left_.erase(group);
+    left_earlier_.erase(group);
+  } else if (old != lists_.end()) {
+    left_.insert(group);
+    if (left_.size() == kLeftGroupsMin) left_earlier_ = std::exchange(left_, {});
   }
   if (old != lists_.end() && --old->second == 0) {
     Count(old->first, -1);
@@ -60,6 +65,13 @@ absl::Span<const NodeId> MemberTable::VotersOf(GroupId group) const {
 
 bool MemberTable::Votes(GroupId group) const {
   return absl::c_linear_search(VotersOf(group), self_);
+}
+
+std::optional<bool> MemberTable::Contains(GroupId group, NodeId node) const {
+  const auto found = groups_.find(group);
+  if (found == groups_.end()) return HasLeft(group) ? std::optional(false) : std::nullopt;
+  const List& list = found->second->first;
+  return absl::c_binary_search(list.voters, node) || absl::c_binary_search(list.others, node);
 }
 
 bool MemberTable::NeedsStream(NodeId node) const {

@@ -3,13 +3,16 @@
 
 // MemberTable contains the members of the Raft groups of a node.
 
+#include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <tuple>
 #include <vector>
 
 #include "absl/container/btree_map.h"
+#include "absl/container/btree_set.h"
 #include "absl/types/span.h"
 #include "transport/election.h"
 #include "transport/status.h"
@@ -22,6 +25,9 @@ namespace hawser {
 // Each node has one instance. Performs no I/O. Loop thread only.
 class MemberTable {
  public:
+  // HasLeft knows at least so many of the last groups that this node has left.
+  static constexpr size_t kLeftGroupsMin = 65536;
+
   explicit MemberTable(NodeId self) : self_(self) {}
   MemberTable(const MemberTable&) = delete;
   MemberTable& operator=(const MemberTable&) = delete;
@@ -36,6 +42,12 @@ class MemberTable {
   absl::Span<const NodeId> VotersOf(GroupId group) const;
   // Returns true if this node is among VotersOf(group).
   bool Votes(GroupId group) const;
+  // Returns true if the members of `group` were replaced by an empty list.
+  bool HasLeft(GroupId group) const {
+    return left_.contains(group) || left_earlier_.contains(group);
+  }
+  // Returns whether `node` is a member of `group`, or nothing if its members were never set.
+  std::optional<bool> Contains(GroupId group, NodeId node) const;
   // Returns true if `node` and this node are members of one group, and one of them votes in it.
   bool NeedsStream(NodeId node) const;
 
@@ -75,6 +87,9 @@ class MemberTable {
   absl::btree_map<GroupId, Lists::iterator> groups_;
   std::map<NodeId, Membership> nodes_;
   std::string own_name_;
+  // The first set replaces the second one when it has kLeftGroupsMin groups.
+  absl::btree_set<GroupId> left_;
+  absl::btree_set<GroupId> left_earlier_;
 };
 
 }  // namespace hawser

@@ -80,6 +80,7 @@ class Turn {
   bool checks_holds() const { return checks_holds_; }
 
   MemberTable& members() { return members_; }
+  const MemberTable& members() const { return members_; }
   // Returns the name of `node` for log lines.
   std::string NameOf(NodeId node) const { return members_.NameOrId(node); }
   LogScope MakeLogScope() const {

@@ -125,7 +125,8 @@ func (m *members) usesStock(server serverAt) bool {
 	return t.routes.missesOf(server).hasOwnID && !t.routes.find(server, t.Timeout).isUsable()
 }
 
-// listOf returns the members for a configuration, or nil if their nodes are not known.
+// listOf returns the members for a configuration, or nil if it lacks this server. Nobody votes if
+// a server may lack Hawser.
 func (m *members) listOf(self raft.ServerID, servers []raft.Server) []hawser.Member {
 	t := m.transport
 	own := slices.IndexFunc(servers, func(server raft.Server) bool { return server.ID == self })
@@ -151,7 +152,9 @@ func (m *members) listOf(self raft.ServerID, servers []raft.Server) []hawser.Mem
 	m.nodes = nodes
 	// A server that Hawser has never reached can work over the old transport.
 	if t.hasSecondPort() && slices.ContainsFunc(list, func(m hawser.Member) bool { return m.Node == 0 }) {
-		return nil
+		for i := range list {
+			list[i].Votes, guesses[i] = false, unknownNode(list[i].Name)
+		}
 	}
 	completeNodes(list, own, guesses)
 	return list

@@ -76,7 +76,7 @@ func TestEveryServerKnowsTheMembersAfterEachChange(t *testing.T) {
 	}
 }
 
-func TestServerBesideTCPHasNoMembersWhileOneLacksHawser(t *testing.T) {
+func TestServerBesideTCPHasNoVotersWhileOneLacksHawser(t *testing.T) {
 	t.Parallel()
 	var ports secondPorts
 	leader := newMember(t, ports.newBeside(t, anyPort), true)
@@ -84,7 +84,8 @@ func TestServerBesideTCPHasNoMembersWhileOneLacksHawser(t *testing.T) {
 	awaitList(t, []member{leader}, leader.as(true))
 	onlyTCP := newServerWith(t, ports.newTCP(t, anyPort))
 	must(t, leader.AddNonvoter(raft.ServerID(onlyTCP.address), onlyTCP.address, 0, patience).Error())
-	awaitList(t, []member{leader})
+	name := string(onlyTCP.address)
+	awaitList(t, []member{leader}, leader.as(false), hawser.Member{Node: unknownNode(name), Name: name})
 
 	must(t, onlyTCP.Shutdown().Error())
 	moved := newMember(t, ports.newBeside(t, onlyTCP.address), true)

@@ -6,6 +6,7 @@
 #include <map>
 #include <set>
 #include <utility>
+#include <vector>
 
 #include "tests/support/fake_node.h"
 #include "tests/support/test_messages.h"
@@ -39,6 +40,10 @@ class FollowerLogsTest : public ::testing::Test {
     for (const NodeId node : nodes) {
       ASSERT_EQ(leader_->Send(node, group, append.view()), SendResult::kAccepted);
     }
+  }
+  void Declare(GroupId group, std::vector<GroupMember> members) {
+    ASSERT_TRUE(leader_->node()->SetMembers(group, std::move(members)).ok());
+    cluster_.RunFor(1);
   }
   // Adds an entry to each of the groups 1 to `groups`.
   void AppendToAll(GroupId groups) {
@@ -155,6 +160,72 @@ TEST_F(FollowerLogsTest, DisconnectedFollowerStaysBehind) {
   const OtherLogs logs = Watch(20).other_logs;
   EXPECT_EQ(logs.entries, 100u);
   EXPECT_GE(logs.age_ms, 15000);
+}
+
+TEST_F(FollowerLogsTest, DeclaredMembersDecideWhoIsBehind) {
+  Open();
+  AppendToAll(100);
+  for (const GroupId group : {70, 71, 72, 73}) {
+    Declare(group, {{1}, {2}, {3}});
+    Append(group, {3});
+  }
+  EXPECT_EQ(Watch(20).other_logs.entries, 4u);
+  EXPECT_GE(Watch(0).other_logs.age_ms, 15000);
+  followers_[2]->Kill();
+  Declare(70, {{1}, {3}});
+  Declare(71, {{2}, {3}});
+  Declare(72, {});
+  EXPECT_EQ(Watch(2).other_logs.entries, 1u);
+  EXPECT_EQ(leader_->Describe().other_groups_led, 99u);
+}
+
+TEST_F(FollowerLogsTest, GroupThatIsCreatedAgainHasANewLog) {
+  Open();
+  AppendToAll(100);
+  Declare(70, {{1}, {2}, {3}});
+  for (int i = 0; i < 9; ++i) Append(70, {3});
+  EXPECT_EQ(Watch(2).other_logs.entries, 9u);
+  Declare(70, {});
+  Declare(70, {{1}, {2}, {3}});
+  EXPECT_EQ(Watch(100).other_logs.entries, 0u);
+  EXPECT_EQ(leader_->Describe().other_groups_led, 99u);
+  last_index_[70] = 0;
+  for (int i = 0; i < 3; ++i) Append(70);
+  Append(70, {3});
+  EXPECT_EQ(Watch(2).other_logs.entries, 1u);
+}
+
+TEST_F(FollowerLogsTest, ConfirmationOfADeletedGroupDoesNotCountForItsSuccessor) {
+  Open();
+  AppendToAll(100);
+  Declare(70, {{1}, {2}, {3}});
+  for (int i = 0; i < 9; ++i) Append(70);
+  Watch(2);
+  Declare(70, {});
+  Declare(70, {{1}, {2}, {3}});
+  silent_.insert({2, 70});
+  MessageView response = TestMessage(MessageType::kHeartbeatResp);
+  --response.term;
+  followers_[2]->Send(1, 70, response);
+  last_index_[70] = 0;
+  Append(70);
+  Watch(2);
+  for (int i = 0; i < 3; ++i) Append(70);
+  EXPECT_EQ(Watch(100).other_logs.entries, 3u);
+}
+
+TEST_F(FollowerLogsTest, BusiestGroupsFollowTheirDeclaredMembers) {
+  Open();
+  Declare(1, {{1}, {3}});
+  Append(1, {3});
+  ASSERT_EQ(Watch(1).logs.size(), 1u);
+  EXPECT_TRUE(Watch(0).logs[0].not_member);
+  EXPECT_FALSE(leader_->Describe(3).logs.at(0).not_member);
+  EXPECT_EQ(followers_[3]->Describe(1).logs.at(0).led_term, leader_->Describe(3).logs[0].sent_term);
+  Declare(1, {});
+  EXPECT_TRUE(leader_->Describe().busiest_groups.empty());
+  Watch(2);
+  EXPECT_EQ(leader_->Describe().other_groups_led, 0u);
 }
 
 TEST_F(FollowerLogsTest, GroupsWithALaterTermAreNotLed) {

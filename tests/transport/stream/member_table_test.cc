@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <map>
+#include <optional>
 #include <vector>
 
 namespace hawser {
@@ -29,6 +30,23 @@ TEST(MemberTableTest, JointConfigurationHasTwoSetsOfVotersAndNoSingleMajority) {
   EXPECT_TRUE(table.Set(5, {{2}, {4}}));
   EXPECT_EQ(VoterSetsOf(table), (Sets{{{2, 4}, 1}}));
   EXPECT_FALSE(table.NeedsStream(3));
+}
+
+TEST(MemberTableTest, GroupWithoutListIsUnknownUnlessItWasLeftRecently) {
+  MemberTable table(/*self=*/1);
+  table.Set(0, {});
+  EXPECT_EQ(table.Contains(0, 2), std::nullopt);
+  table.Set(0, {{1}, {2, false}});
+  EXPECT_EQ(table.Contains(0, 2), true);
+  EXPECT_EQ(table.Contains(0, 3), false);
+  for (GroupId group = 0; group < 2 * MemberTable::kLeftGroupsMin; ++group) {
+    table.Set(group, {{1}, {2}});
+    table.Set(group, {});
+  }
+  EXPECT_EQ(table.Contains(0, 2), std::nullopt);
+  EXPECT_EQ(table.Contains(MemberTable::kLeftGroupsMin, 2), false);
+  table.Set(MemberTable::kLeftGroupsMin, {{1}});
+  EXPECT_FALSE(table.HasLeft(MemberTable::kLeftGroupsMin));
 }
 
 }  // namespace
