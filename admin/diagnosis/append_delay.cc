@@ -9,6 +9,12 @@ namespace hawser::admin {
 namespace {
 
 constexpr int64_t kHalfWindowMs = 5000;
+// Even a busy peer with little credit sends a frame every 2 s.
+constexpr int64_t kAbsentMs = 2500;
+// The appends that have waited for a paused process end within this time after the pause.
+constexpr int64_t kAfterPauseMs = 500;
+// Pauses that are more frequent must not hide all other causes.
+constexpr int64_t kBetweenPausesMs = 30000;
 constexpr int64_t kSlowUs = 50000;
 // The network is the cause if it was busy for at least this share of the time.
 constexpr double kBusyShare = 0.5;
@@ -50,7 +56,13 @@ AppendDelay::Totals AppendDelay::TotalsOf(const PeerStatus& peer, int64_t now_ms
   return totals;
 }
 
+void AppendDelay::OnPause(int64_t now_ms, bool continues) {
+  if (!continues) is_single_pause_ = !paused_ms_ || now_ms - *paused_ms_ >= kBetweenPausesMs;
+  paused_ms_ = now_ms;
+}
+
 void AppendDelay::Update(const TransportStatus& status, int64_t now_ms) {
+  if (paused_ms_ && is_single_pause_ && now_ms_ < *paused_ms_ + kAfterPauseMs) windows_.clear();
   now_ms_ = now_ms;
   absl::flat_hash_map<NodeId, Window> windows;
   for (const PeerStatus& peer : status.peers) {
@@ -67,6 +79,7 @@ void AppendDelay::Update(const TransportStatus& status, int64_t now_ms) {
     }
     const uint64_t queued = peer.queued[static_cast<int>(hawser::Lane::kAppend)].bytes;
     if (queued >= kBacklogBytes || GetsSnapshot(status, peer.node)) window.backlog_ms = now_ms;
+    if (peer.state != PeerState::kUp || peer.silent_ms >= kAbsentMs) window.absent_ms = now_ms;
     if (peer.rejects_appends) window.rejected_ms = now_ms;
     windows.emplace(peer.node, window);
   }
@@ -114,6 +127,8 @@ void AppendDelay::Fill(const PeerStatus& peer, Delay* delay) const {
   delay->set_response_us(response_us);
   const bool loses = peer.link != hawser::LinkKind::kRdma && FillPacketLoss(begin, now, delay);
   // A few slow appends after the start say nothing.
+  delay->set_preliminary(now_ms_ - std::max(begin.time_ms, found->second.absent_ms) <
+                         kHalfWindowMs);
   if (now_ms_ - begin.time_ms < kHalfWindowMs) return;
   if (loses) return delay->set_cause("packet_loss");
   if (peer.silent_ms >= kNoFramesMs) return;

@@ -5,6 +5,7 @@
 
 #include <array>
 #include <cstdint>
+#include <optional>
 
 #include "absl/container/flat_hash_map.h"
 #include "admin/admin.pb.h"
@@ -21,6 +22,10 @@ class AppendDelay {
  public:
   // Must be called with each status of the node, in order. `now_ms` is a monotonic time.
   void Update(const TransportStatus& status, int64_t now_ms);
+  // Reports that this process or its event loop was paused until `now_ms`. The times of the appends
+  // that have waited meanwhile say nothing about the peers. `continues` means that the last call
+  // has reported the same pause.
+  void OnPause(int64_t now_ms, bool continues);
   // Fills in the delay of `peer`, which must be part of the last status.
   void Fill(const PeerStatus& peer, Delay* delay) const;
   // Fills in the recent shares of the waits that FillStream has added to `stream`.
@@ -43,6 +48,7 @@ class AppendDelay {
     Totals middle;             // Becomes the beginning of the next window.
     int64_t backlog_ms = -1;   // When a snapshot or many appends last waited to be sent.
     int64_t rejected_ms = -1;  // When the peer was last seen to reject appends.
+    int64_t absent_ms = -1;    // When the peer was last seen to be disconnected or silent.
   };
 
   static Totals TotalsOf(const PeerStatus& peer, int64_t now_ms);
@@ -50,6 +56,8 @@ class AppendDelay {
   static bool FillPacketLoss(const Totals& begin, const Totals& now, Delay* delay);
 
   int64_t now_ms_ = 0;
+  std::optional<int64_t> paused_ms_;  // The time of the last OnPause.
+  bool is_single_pause_ = false;  // True if no other pause has come shortly before the last one.
   absl::flat_hash_map<NodeId, Window> windows_;
 };
 

@@ -1,7 +1,7 @@
 #include "admin/diagnosis/cluster.h"
 
 #include <algorithm>
-#include <set>
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -10,6 +10,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "admin/diagnosis/findings.h"
 #include "admin/diagnosis/health.h"
 #include "admin/diagnosis/members.h"
 
@@ -17,11 +18,9 @@ namespace hawser::admin {
 namespace {
 
 constexpr char kNoMembers[] = "There is no verdict: the program has not told Hawser its members.";
+constexpr char kBlocked[] = "There is no verdict: this node is blocked. Ask another member.";
 constexpr char kNoVoters[] =
     "There is no verdict: the program has named no voters. Some of them may not use Hawser yet.";
-// Reports are up to 3 s old when they arrive, and their node notices after 2.5 s that a peer is
-// silent.
-constexpr int64_t kReportDelayMs = 6000;
 
 // Returns true if `a` has lasted longer than `b`, or as long and only `a` is known.
 bool IsWorse(const Behind& a, const Behind& b) {
@@ -31,6 +30,19 @@ bool IsWorse(const Behind& a, const Behind& b) {
 // Returns true if `report` describes a time after this node had lost the peer of `stream`.
 bool IsAfterLoss(const NodeReport& report, const Stream& stream) {
   return report.age_ms() + kReportDelayMs < std::max(stream.down_ms(), stream.silent_ms());
+}
+
+// Sets the problem of `member`, unless it has one or `text` is empty.
+void SetProblem(ProblemKind kind, const std::string& text, Member* member) {
+  if (text.empty() || !member->problem().empty()) return;
+  member->set_problem(text);
+  member->set_problem_kind(kind);
+}
+
+bool HasDrained(const Member& from, const Member& to) {
+  return absl::c_any_of(from.report().problems(), [&](const Problem& problem) {
+    return problem.kind() == PROBLEM_DRAINED && problem.node() == to.node();
+  });
 }
 
 // Returns a Node whose members are the node of `list` and its peers, which all vote.
@@ -64,6 +76,7 @@ class ClusterBuilder {
           !KnowsMembers(list.node()) || node == own_ || FindListed(listed, node) != nullptr;
       if (counts) reports_.emplace(node, report);
     }
+    DeposeOldLeaders(listed, &reports_);
   }
 
   Cluster Build() && {
@@ -75,20 +88,18 @@ class ClusterBuilder {
     cluster_.set_voters(known ? verdict.voters : 0);
     const char* const no_verdict = list_.node().members().empty() ? kNoMembers : kNoVoters;
     cluster_.set_summary(known ? verdict.text : no_verdict);
+    if (IsBlocked(list_.node())) cluster_.set_summary(kBlocked);
     cluster_.set_working(verdict.working);
     cluster_.set_needed(verdict.needed);
-    cluster_.set_healthy(verdict.working >= verdict.needed);
-    cluster_.add_findings(verdict.text);
-    AddAlarms();
     for (Member& member : *cluster_.mutable_members()) {
       AddSlowLeader(verdict.needed, &member);
-      if (member.state() == kMemberUnknown && !member.non_voter()) cluster_.set_healthy(false);
-      if (member.problem().empty()) continue;
-      cluster_.set_healthy(false);
-      cluster_.add_findings(absl::StrCat("Node ", NameOf(member), " ", member.problem(), "."));
+      // With several sets of voters, another node can have groups that this one does not know.
+      const bool knows_groups = known && (member.node() == own_ || listed_.voter_sets_size() == 1);
+      member.set_lacks_quorum(knows_groups && member.report().leads() &&
+                              HasLostMajorities(member, cluster_, listed_.voter_sets()));
     }
-    AddMissingLinks();
-    AddCertificate();
+    cluster_.add_findings(verdict.text);
+    AddFindings(list_, reports_, now_, &cluster_);
     return std::move(cluster_);
   }
 
@@ -100,6 +111,7 @@ class ClusterBuilder {
     member->set_non_voter(!listed.votes());
     const auto report = reports_.find(listed.node());
     if (report != reports_.end()) *member->mutable_report() = report->second;
+    member->set_certificate_expires_s(member->report().certificate_expires_s());
     AddLeadersView(member);
     if (listed.node() == own_) {
       member->set_certificate_expires_s(list_.node().certificate_expires_s());
@@ -121,7 +133,7 @@ class ClusterBuilder {
   static void SetStockState(const Stream* stream, Member* member) {
     member->set_over_stock(true);
     SetProgress(member);
-    if (stream != nullptr && member->problem().empty()) member->set_problem(DrainText(*stream));
+    if (stream != nullptr) SetProblem(PROBLEM_DRAINED, DrainText(*stream), member);
   }
 
   // Sets a problem if two other members that work have lost each other.
@@ -131,9 +143,11 @@ class ClusterBuilder {
     };
     for (Member& member : *cluster_.mutable_members()) {
       for (const Member& other : cluster_.members()) {
-        if (is_other(member) && is_other(other) && member.problem().empty() &&
-            HasLost(member, other) && (one_report_suffices || HasLost(other, member))) {
-          member.set_problem(absl::StrCat("is not connected to node ", NameOf(other)));
+        if (is_other(member) && is_other(other) && !HasDrained(member, other) &&
+            !HasDrained(other, member) && HasLost(member, other) &&
+            (one_report_suffices || HasLost(other, member))) {
+          SetProblem(PROBLEM_CUT, absl::StrCat("is not connected to node ", NameOf(other)),
+                     &member);
         }
       }
     }
@@ -176,14 +190,13 @@ class ClusterBuilder {
   // Sets the state of a member that is a peer, and does not respond.
   void SetLostState(const Stream& stream, Member* member) const {
     const std::string down = DownText(stream);
-    const std::string drained = DrainText(stream);
+    SetProblem(PROBLEM_DRAINED, DrainText(stream), member);
     if (IsConnectedToOthers(stream)) {
       SetProgress(member);
-      if (!drained.empty()) member->set_problem(drained);
-      if (down.empty() || !member->problem().empty()) return;
-      return member->set_problem(absl::StrCat("works for other nodes, but here it ", down));
+      return SetProblem(PROBLEM_CUT,
+                        down.empty() ? "" : "works for other nodes, but here it " + down, member);
     }
-    member->set_problem(down.empty() ? drained : down);
+    SetProblem(DownKind(stream), down, member);
     SetAbsent(down.empty() ? kMemberDrained : kMemberDown, member);
   }
 
@@ -202,7 +215,8 @@ class ClusterBuilder {
       if (absl::c_linear_search(report.disconnected(), member->node())) misses = node;
     }
     if (misses == 0) return SetAbsent(kMemberUnknown, member);
-    member->set_problem(absl::StrCat("is not connected to node ", NameIn(list_, misses)));
+    SetProblem(PROBLEM_DOWN, absl::StrCat("is not connected to node ", NameIn(list_, misses)),
+               member);
     SetAbsent(kMemberDown, member);
   }
 
@@ -210,9 +224,9 @@ class ClusterBuilder {
   void SetReachedByOthers(Member* member) const {
     SetProgress(member);
     const ListedMember* const listed = FindListed(listed_, member->node());
-    if (listed->stock() == ListedMember::STOCK_LOST && member->problem().empty()) {
-      member->set_problem("does not respond here, but another node has recently reached it");
-    }
+    if (listed->stock() != ListedMember::STOCK_LOST) return;
+    SetProblem(PROBLEM_CUT, "does not respond here, but another node has recently reached it",
+               member);
   }
 
   // Sets the state of a member that is not known to respond.
@@ -230,57 +244,17 @@ class ClusterBuilder {
   // Sets the state of a member that works.
   static void SetProgress(Member* member) {
     member->set_state(IsBehind(member->behind()) ? kMemberBehind : kMemberUp);
-    member->set_problem(SlowText(member->behind(), member->delay()));
+    SetProblem(SlowKind(member->delay()), SlowText(member->behind(), member->delay()), member);
   }
 
   void AddSlowLeader(uint32_t needed, Member* member) const {
-    if (!member->report().leads() || !member->problem().empty()) return;
+    if (!member->report().leads()) return;
     std::vector<Delay> delays;
     for (const Follower& follower : member->report().followers()) {
       if (MayVote(list_.node(), follower.node())) delays.push_back(follower.delay());
     }
-    member->set_problem(SlowLeaderText(member->report().application(), delays, needed - 1));
-  }
-
-  void AddAlarms() {
-    const std::set<std::string> alarms = AlarmsOf(cluster_);
-    if (alarms.empty()) return;
-    cluster_.set_healthy(false);
-    cluster_.set_summary(absl::StrCat("An alarm is active. ", cluster_.summary()));
-    for (const std::string& alarm : alarms) {
-      cluster_.add_findings(absl::StrCat("Alarm: ", alarm, "."));
-    }
-  }
-
-  // Adds why peers use the stock transport. That is no problem, because a migration needs it.
-  void AddMissingLinks() {
-    for (const Member& member : cluster_.members()) {
-      const Stream* const stream = StreamTo(list_, member.node());
-      if (!member.over_stock() || stream == nullptr || DownText(*stream).empty()) continue;
-      cluster_.add_findings(absl::StrCat("Node ", NameOf(member),
-                                         " uses the stock transport: its stream ",
-                                         DownText(*stream), "."));
-    }
-  }
-
-  // Adds which certificate expires first.
-  void AddCertificate() {
-    const Member* first = nullptr;
-    for (const Member& member : cluster_.members()) {
-      if (!HasExpiry(member.certificate_expires_s(), now_)) continue;
-      if (first == nullptr || member.certificate_expires_s() < first->certificate_expires_s()) {
-        first = &member;
-      }
-    }
-    if (first == nullptr) return;
-    const bool soon = ExpiresSoon(first->certificate_expires_s(), now_);
-    cluster_.add_findings(absl::StrCat(
-        "The certificate of node ", NameOf(*first), " ",
-        ExpiryText(first->certificate_expires_s(), now_), ", before all others.",
-        soon ? " Replace it, or the CA that the node's log names: less than a week is left, which "
-               "counts as a problem."
-             : ""));
-    if (soon) cluster_.set_healthy(false);
+    SetProblem(PROBLEM_SLOW_LEADER,
+               SlowLeaderText(member->report().application(), delays, needed - 1), member);
   }
 
   const StreamList& list_;
@@ -293,42 +267,15 @@ class ClusterBuilder {
 
 }  // namespace
 
-NodeReport ReportOf(const StreamList& list) {
-  NodeReport report;
-  report.set_node(list.node().node());
-  report.set_leads(list.node().leads());
-  *report.mutable_application() = list.node().application();
-  report.set_alarm(list.node().alarm());
-  report.set_version(list.node().version());
-  for (const ListedMember& member : list.node().members()) {
-    const Stream* const stream = StreamTo(list, member.node());
-    if (stream != nullptr && ShowsState(list.node(), *stream)) continue;
-    if (member.stock() == ListedMember::STOCK_REACHED) report.add_connected(member.node());
-    if (member.stock() == ListedMember::STOCK_LOST) report.add_disconnected(member.node());
-  }
-  for (const Stream& stream : list.streams()) {
-    if (Responds(stream)) report.add_connected(stream.node());
-    if (!Responds(stream) && ShowsState(list.node(), stream)) {
-      report.add_disconnected(stream.node());
-    }
-    if (!list.node().leads()) continue;
-    Follower* const follower = report.add_followers();
-    follower->set_node(stream.node());
-    *follower->mutable_behind() = stream.behind();
-    *follower->mutable_delay() = stream.delay();
-  }
-  return report;
-}
-
 Cluster ClusterOf(const StreamList& list, const NodeReports& reports, absl::Time now) {
   if (KnowsMembers(list.node())) return ClusterBuilder(list, list.node(), reports, now).Build();
   return ClusterBuilder(list, WithPeersAsMembers(list), reports, now).Build();
 }
 
-std::string RoleText(const Member& member, const Cluster& cluster) {
+std::string RoleText(const Member& member) {
   const std::string& text = member.report().application().text();
   if (!member.report().leads()) return text;
-  const bool cut_off = HasLostMajority(member, cluster);
+  const bool cut_off = member.lacks_quorum();
   const char* const leader = cut_off ? "led until it lost its quorum" : "leader";
   if (text.empty() || text == "leader") return leader;
   if (absl::string_view rest = text; absl::ConsumePrefix(&rest, "leader,")) {
@@ -343,20 +290,9 @@ std::string RoleText(const Member& member, const Cluster& cluster) {
   return absl::StrCat(text, ", ", leader);
 }
 
-std::set<std::string> AlarmsOf(const Cluster& cluster) {
-  std::set<std::string> alarms;
-  for (const Member& member : cluster.members()) {
-    if (!member.report().alarm().empty()) alarms.insert(member.report().alarm());
-  }
-  return alarms;
-}
-
-bool IsFound(const Problem& problem, const Cluster& cluster) {
-  if (problem.about == Problem::About::kAlarm) return !AlarmsOf(cluster).empty();
-  return problem.about == Problem::About::kMember &&
-         std::any_of(cluster.members().begin(), cluster.members().end(), [&](const Member& member) {
-           return member.node() == problem.node && !member.problem().empty();
-         });
+bool LeadsQuorum(const StreamList& list) {
+  const Member* const own = FindMember(list.cluster(), list.node().node());
+  return list.node().leads() && (own == nullptr || !own->lacks_quorum());
 }
 
 }  // namespace hawser::admin

@@ -5,11 +5,15 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "admin/diagnosis/members.h"
 #include "admin/diagnosis/wording.h"
 #include "admin/server/stream_proto.h"
 
 namespace hawser::admin {
 namespace {
+
+// Keepalives of a peer that works are more frequent.
+constexpr int64_t kRespondsMs = 2500;
 
 // Collects the events of one peer, or of the node itself (0).
 class EventList {
@@ -118,6 +122,10 @@ void FindPeerEvents(const PeerStatus& before, const PeerStatus& after, EventList
   if (after.lacks_grpc && !before.lacks_grpc) {
     events->Add("no fallback", "RDMA works, but gRPC does not", true);
   }
+  if (before.lacks_grpc && !after.lacks_grpc && after.state == PeerState::kUp &&
+      after.links[0].up && after.silent_ms < kRespondsMs) {
+    events->Add("fallback ready", "gRPC works again", false);
+  }
   if (after.drain != before.drain && after.drain != DrainState::kNone) {
     events->Add(DrainStateName(after.drain), "by an operator or the application", false);
   }
@@ -181,6 +189,26 @@ std::vector<Event> FindEvents(const TransportStatus& before, const TransportStat
   std::stable_sort(events.begin(), events.end(),
                    [](const Event& a, const Event& b) { return a.time_ms() < b.time_ms(); });
   return events;
+}
+
+void AddNewLeaders(const StreamList& after, int64_t now_ms, LeaderTerms* terms,
+                   std::vector<Event>* events) {
+  LeaderTerms before = std::exchange(*terms, {});
+  // No leader is known during an election.
+  for (const Group& group : after.node().groups()) terms->insert(before.extract(group.group()));
+  std::vector<const GroupLeader*> elected;
+  for (const GroupLeader& leader : after.node().leaders()) {
+    const uint64_t old = std::exchange((*terms)[leader.group()], leader.term());
+    if (old != 0 && old < leader.term()) elected.push_back(&leader);
+  }
+  if (elected.empty()) return;
+  const GroupLeader& first = *elected[0];
+  EventList(0, now_ms, events)
+      .Add("new leader",
+           absl::StrCat("node ", NameIn(after, first.node()), " leads ",
+                        first.group() == 0 ? "" : absl::StrCat("group ", first.group(), " "),
+                        "in term ", first.term()),
+           /*problem=*/false, elected.size());
 }
 
 }  // namespace hawser::admin

@@ -4,6 +4,7 @@
 // Finds out what has happened between two states of a transport.
 
 #include <cstdint>
+#include <map>
 #include <vector>
 
 #include "admin/admin.pb.h"
@@ -19,6 +20,14 @@ PeerStatus Earlier(const TransportStatus& before, const PeerStatus& peer);
 // 1970). Changes that were undone in the meantime are only found if a counter shows them. No I/O.
 std::vector<Event> FindEvents(const TransportStatus& before, const TransportStatus& after,
                               int64_t now_ms);
+
+// The term of the last known leader of each of the busiest groups.
+using LeaderTerms = std::map<uint64_t, uint64_t>;
+
+// Adds one event for all groups that have a leader of a later term than in `terms`, and updates
+// `terms`. The text of the event names the busiest of these groups.
+void AddNewLeaders(const StreamList& after, int64_t now_ms, LeaderTerms* terms,
+                   std::vector<Event>* events);
 
 }  // namespace hawser::admin
 

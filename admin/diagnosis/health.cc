@@ -9,6 +9,7 @@
 #include "admin/diagnosis/members.h"
 #include "admin/diagnosis/wording.h"
 #include "base/units_text.h"
+#include "transport/close_reason.h"
 
 namespace hawser::admin {
 namespace {
@@ -19,6 +20,8 @@ constexpr int64_t kBehindMs = 10000;
 constexpr double kSlowCommitMs = 50;
 // Frames arrive every 100 ms, or every 2 s from a busy peer with little credit.
 constexpr int64_t kSilentMs = 2500;
+// Peers close their links after this time. A few slow turns in a row take less.
+constexpr int64_t kBlockedMs = 5000;
 // An upgrade does not take that long.
 constexpr int64_t kDrainForgottenMs = 600000;
 // A response over a long distance takes some 100 ms, although nothing is wrong.
@@ -40,37 +43,66 @@ std::string CauseText(const Delay& delay) {
   return "";
 }
 
-void AddProblemsOf(const Node& node, const Stream& stream, absl::Time now,
-                   std::vector<Problem>* problems) {
-  // A node that is not a member, such as one that was removed, may leave at any time.
-  if (stream.not_member() || (stream.provisional() && !Responds(stream))) return;
-  const std::string peer = absl::StrCat("peer ", NameOf(stream));
-  const auto add = [&](Problem::About about, const std::string& text) {
-    if (!text.empty()) problems->push_back({about, stream.node(), absl::StrCat(peer, " ", text)});
+// Adds a problem of the peer of `stream`, unless `text` is empty.
+void AddOfPeer(const Stream& stream, ProblemKind kind, absl::string_view text,
+               std::vector<Problem>* problems) {
+  if (text.empty()) return;
+  problems->push_back(
+      MakeProblem(kind, stream.node(), absl::StrCat("peer ", NameOf(stream), " ", text)));
+}
+
+void AddLocalProblems(const Node& node, const Stream& stream, std::vector<Problem>* problems) {
+  const auto add = [&](ProblemKind kind, absl::string_view text) {
+    AddOfPeer(stream, kind, text, problems);
   };
-  if (ShowsState(node, stream)) {
-    add(Problem::About::kMember,
-        Responds(stream) ? SlowText(stream.behind(), stream.delay()) : DownText(stream));
+  if (Responds(stream)) {
+    add(SlowKind(stream.delay()), SlowText(stream.behind(), stream.delay()));
+  } else if (ShowsState(node, stream)) {
+    add(DownKind(stream), DownText(stream));
   }
-  if (stream.down_ms() >= kDrainForgottenMs) add(Problem::About::kDrain, DrainText(stream));
-  if (stream.stalled()) add(Problem::About::kStream, "acknowledges nothing");
+  if (stream.stalled()) add(PROBLEM_STALLED, "acknowledges nothing");
   if (stream.too_large_bytes() != 0) {
-    add(Problem::About::kStream, absl::StrCat("misses a message: ", stream.too_large_text()));
+    add(PROBLEM_TOO_LARGE, absl::StrCat("misses a message: ", stream.too_large_text()));
   }
   if (stream.lacks_grpc()) {
-    add(Problem::About::kStream,
-        "has no working gRPC link, so a failure of RDMA would stop the stream");
+    add(PROBLEM_GRPC_LOST, "has no working gRPC link, so a failure of RDMA would stop the stream");
+  }
+}
+
+// Adds the problems of `stream` that AddLocalProblems leaves out.
+void AddOtherProblems(const Stream& stream, absl::Time now, std::vector<Problem>* problems) {
+  if (stream.down_ms() >= kDrainForgottenMs) {
+    AddOfPeer(stream, PROBLEM_DRAINED, DrainText(stream), problems);
   }
   if (stream.fallen_back()) {
-    add(Problem::About::kFallback, absl::StrCat("uses gRPC instead of RDMA: ", stream.rdma_text()));
+    AddOfPeer(stream, PROBLEM_RDMA_LOST,
+              absl::StrCat("uses gRPC instead of RDMA: ", stream.rdma_text()), problems);
   }
   for (const Link& link : stream.links()) {
     if (link.up() && ExpiresSoon(link.certificate_expires_s(), now)) {
-      problems->push_back({Problem::About::kCertificate, stream.node(),
-                           absl::StrCat("the certificate of ", peer, " ",
-                                        ExpiryText(link.certificate_expires_s(), now))});
+      problems->push_back(MakeProblem(PROBLEM_CERTIFICATE, stream.node(),
+                                      absl::StrCat("the certificate of peer ", NameOf(stream), " ",
+                                                   ExpiryText(link.certificate_expires_s(), now))));
     }
   }
+}
+
+// Adds that this node is slow as a leader or as a follower.
+void AddOwnSlowness(const StreamList& list, std::vector<Problem>* problems) {
+  const Node& node = list.node();
+  std::vector<Delay> delays;
+  for (const Stream& stream : list.streams()) {
+    if (MayVote(node, stream.node())) delays.push_back(stream.delay());
+  }
+  const auto add = [&](ProblemKind kind, const std::string& text) {
+    problems->push_back(MakeProblem(kind, node.node(), absl::StrCat("this node ", text)));
+  };
+  const std::string slow =
+      node.leads() ? SlowLeaderText(node.application(), delays, (delays.size() + 1) / 2) : "";
+  if (!slow.empty()) return add(PROBLEM_SLOW_LEADER, slow);
+  // Only the leader can measure how slow this node is as a follower.
+  const Member* const own = FindMember(list.cluster(), node.node());
+  if (own != nullptr && !own->problem().empty()) add(own->problem_kind(), own->problem());
 }
 
 // Adds the problems of the members about which only the reports of other nodes say something.
@@ -80,15 +112,31 @@ void AddReportedProblems(const StreamList& list, std::vector<Problem>* problems)
     const Stream* const stream = StreamTo(list, member.node());
     if (stream != nullptr && ShowsState(list.node(), *stream)) continue;
     if (stream != nullptr && member.problem() == DrainText(*stream)) continue;
-    problems->push_back({Problem::About::kMember, member.node(),
-                         absl::StrCat("node ", NameOf(member), " ", member.problem())});
+    problems->push_back(MakeProblem(member.problem_kind(), member.node(),
+                                    absl::StrCat("node ", NameOf(member), " ", member.problem())));
   }
 }
 
 }  // namespace
 
+Problem MakeProblem(ProblemKind kind, uint64_t node, std::string text) {
+  Problem problem;
+  problem.set_kind(kind);
+  problem.set_node(node);
+  problem.set_text(std::move(text));
+  return problem;
+}
+
+bool IsAboutProgress(ProblemKind kind) { return kind >= PROBLEM_DOWN && kind <= PROBLEM_DRAINED; }
+
+bool IsBlocked(const Node& node) { return node.blocked_ms() >= kBlockedMs; }
+
 bool Responds(const Stream& stream) {
   return stream.state() == "up" && stream.silent_ms() < kSilentMs;
+}
+
+bool Matters(const Stream& stream) {
+  return !stream.not_member() && (!stream.provisional() || Responds(stream));
 }
 
 bool ShowsState(const Node& node, const Stream& stream) {
@@ -102,6 +150,20 @@ std::string StateWord(const Stream& stream) {
 
 int64_t StateAgeMs(const Stream& stream) {
   return std::max(stream.state_age_ms(), stream.down_ms());
+}
+
+ProblemKind DownKind(const Stream& stream) {
+  const bool fell_silent = stream.down_reason() == CloseReasonName(CloseReason::kPeerSilent);
+  return stream.state() == "up" || fell_silent ? PROBLEM_SILENT : PROBLEM_DOWN;
+}
+
+ProblemKind SlowKind(const Delay& delay) {
+  const std::string& cause = delay.cause();
+  if (cause == "packet_loss") return PROBLEM_PACKET_LOSS;
+  if (cause == "rejects_appends") return PROBLEM_REJECTS_APPENDS;
+  if (cause == "network") return PROBLEM_SLOW_NETWORK;
+  if (cause == "handler") return PROBLEM_SLOW_HANDLER;
+  return cause == "disk" ? PROBLEM_SLOW_DISK : PROBLEM_BEHIND;
 }
 
 std::string DownText(const Stream& stream) {
@@ -155,7 +217,7 @@ std::string SlowLeaderText(const Application& application, const std::vector<Del
   std::vector<int64_t> responses_us;
   for (const Delay& delay : delays) {
     // The median hides the appends that wait for a retransmission.
-    if (delay.cause() == "packet_loss") continue;
+    if (delay.cause() == "packet_loss" || delay.preliminary()) continue;
     if (delay.response_us() > 0) responses_us.push_back(delay.response_us());
   }
   if (responses_us.size() < needed) return "";
@@ -188,44 +250,50 @@ std::string ExpiryText(int64_t expires_s, absl::Time now) {
                       absl::FormatTime("%Y-%m-%d %H:%M UTC", time, absl::UTCTimeZone()));
 }
 
-std::vector<Problem> FindProblems(const StreamList& list, absl::Time now) {
+std::vector<Problem> FindLocalProblems(const StreamList& list) {
+  const Node& node = list.node();
   std::vector<Problem> problems;
-  if (!list.node().alarm().empty()) {
+  if (IsBlocked(node)) {
     problems.push_back(
-        {Problem::About::kAlarm, list.node().node(), absl::StrCat("alarm: ", list.node().alarm())});
+        MakeProblem(PROBLEM_BLOCKED, node.node(),
+                    absl::StrCat("the event loop has been blocked for ", AgeText(node.blocked_ms()),
+                                 ", so all that this node shows is as old")));
   }
-  if (ExpiresSoon(list.node().certificate_expires_s(), now)) {
-    problems.push_back({Problem::About::kCertificate, list.node().node(),
-                        absl::StrCat("the certificate of this node ",
-                                     ExpiryText(list.node().certificate_expires_s(), now))});
+  if (node.accepts_plain_text()) {
+    problems.push_back(
+        MakeProblem(PROBLEM_PLAIN_TEXT, node.node(),
+                    "this node accepts plain text; remove tls_optional when all have TLS"));
   }
-  if (list.node().accepts_plain_text()) {
-    problems.push_back({Problem::About::kStream, list.node().node(),
-                        "this node accepts plain text; remove tls_optional when all have TLS"});
-  }
-  std::vector<Delay> delays;
   for (const Stream& stream : list.streams()) {
-    AddProblemsOf(list.node(), stream, now, &problems);
-    if (MayVote(list.node(), stream.node())) delays.push_back(stream.delay());
+    if (Matters(stream)) AddLocalProblems(node, stream, &problems);
+  }
+  return problems;
+}
+
+std::vector<Problem> FindProblems(const StreamList& list, absl::Time now) {
+  const Node& node = list.node();
+  std::vector<Problem> problems;
+  if (!node.alarm().empty()) {
+    problems.push_back(
+        MakeProblem(PROBLEM_ALARM, node.node(), absl::StrCat("alarm: ", node.alarm())));
+  }
+  if (ExpiresSoon(node.certificate_expires_s(), now)) {
+    problems.push_back(MakeProblem(PROBLEM_CERTIFICATE, node.node(),
+                                   absl::StrCat("the certificate of this node ",
+                                                ExpiryText(node.certificate_expires_s(), now))));
+  }
+  for (Problem& problem : FindLocalProblems(list)) problems.push_back(std::move(problem));
+  for (const Stream& stream : list.streams()) {
+    if (Matters(stream)) AddOtherProblems(stream, now, &problems);
   }
   AddReportedProblems(list, &problems);
-  std::string slow = list.node().leads() ? SlowLeaderText(list.node().application(), delays,
-                                                          (delays.size() + 1) / 2)
-                                         : "";
-  // Only the leader can measure how slow this node is as a follower.
-  for (const Member& member : list.cluster().members()) {
-    if (slow.empty() && member.node() == list.node().node()) slow = member.problem();
-  }
-  if (!slow.empty()) {
-    problems.push_back(
-        {Problem::About::kMember, list.node().node(), absl::StrCat("this node ", slow)});
-  }
+  AddOwnSlowness(list, &problems);
   return problems;
 }
 
 std::vector<std::string> ProblemsOf(const StreamList& list, absl::Time now) {
   std::vector<std::string> texts;
-  for (Problem& problem : FindProblems(list, now)) texts.push_back(std::move(problem.text));
+  for (const Problem& problem : FindProblems(list, now)) texts.push_back(problem.text());
   return texts;
 }
 
@@ -234,7 +302,7 @@ std::vector<std::string> ProblemsElsewhere(const StreamList& list, absl::Time no
   std::vector<std::string> texts;
   for (const Member& member : list.cluster().members()) {
     const bool seen_here = absl::c_any_of(own, [&](const Problem& problem) {
-      return problem.about == Problem::About::kMember && problem.node == member.node();
+      return IsAboutProgress(problem.kind()) && problem.node() == member.node();
     });
     // A drain is intended, and each node shows its own.
     const Stream* const stream = StreamTo(list, member.node());

@@ -12,17 +12,13 @@
 
 namespace hawser::admin {
 
-// A problem that a node has, or sees.
-struct Problem {
-  // kMember, kCertificate and kAlarm are part of the findings in Cluster as well.
-  enum class About : uint8_t { kMember, kCertificate, kDrain, kStream, kAlarm, kFallback };
+// Returns a problem without advice.
+Problem MakeProblem(ProblemKind kind, uint64_t node, std::string text);
+// Returns true if a problem of this kind says that a node is absent, behind or slow.
+bool IsAboutProgress(ProblemKind kind);
 
-  About about = About::kStream;
-  uint64_t node = 0;  // The node that has the problem.
-  std::string text;   // A sentence without a period.
-};
-
-// Returns the problems of the node, or nothing if it is healthy:
+// Returns the problems of the node, or nothing if it is healthy. Their texts have no period.
+// - the event loop is blocked
 // - the application has an alarm
 // - a peer does not respond over any transport, unless its stream was drained
 // - a member that is no peer is not connected to the other members
@@ -37,14 +33,22 @@ struct Problem {
 // - a certificate has expired or expires within a week
 // If the application has set the members, other peers have no problems.
 std::vector<Problem> FindProblems(const StreamList& list, absl::Time now);
-// Returns the texts of these problems.
+// Returns the part of FindProblems that only this node can know. Leaves out what a Cluster finds
+// in the other fields of a NodeReport: alarms, certificates, drains, fallbacks and a slow leader.
+std::vector<Problem> FindLocalProblems(const StreamList& list);
+// Returns the texts of FindProblems.
 std::vector<std::string> ProblemsOf(const StreamList& list, absl::Time now);
 // Returns a text for each problem of a member that only other nodes can see, such as a slow
 // follower if this node does not lead. These do not make this node unhealthy.
 std::vector<std::string> ProblemsElsewhere(const StreamList& list, absl::Time now);
 
+// Returns true if the event loop of `node` has not responded for longer than a busy one needs.
+bool IsBlocked(const Node& node);
 // Returns true if the peer is connected, and not silent for longer than busy nodes are.
 bool Responds(const Stream& stream);
+// Returns true if the problems of `stream` concern the cluster. A node that is not a member, such
+// as one that was removed, may leave at any time.
+bool Matters(const Stream& stream);
 // Returns true if `stream` of `node` shows whether its peer works. A missing link does not if the
 // node never dials the peer, or if the Raft may use its stock transport.
 bool ShowsState(const Node& node, const Stream& stream);
@@ -54,6 +58,10 @@ std::string StateWord(const Stream& stream);
 // Returns for how long the peer has been connected or disconnected. Attempts to connect do not
 // restart this time.
 int64_t StateAgeMs(const Stream& stream);
+
+// Return the kinds of the problems that DownText and SlowText describe.
+ProblemKind DownKind(const Stream& stream);
+ProblemKind SlowKind(const Delay& delay);
 
 // The following functions return a text that follows the name of a node, or "" if there is no such
 // problem.

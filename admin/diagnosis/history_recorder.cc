@@ -90,7 +90,7 @@ Sample MakeSample(const TransportStatus& before, const TransportStatus& after,
 }  // namespace
 
 void HistoryRecorder::Add(const TransportStatus& status, const StreamList& list, int64_t now_ms) {
-  AddEvents(status, now_ms);
+  AddEvents(status, list, now_ms);
   NameEvents(list);
   if (sampled_ms_ != 0 && now_ms < sampled_ms_ + kSampleMs) return;
   if (sampled_ms_ != 0) {
@@ -106,8 +106,10 @@ void HistoryRecorder::AddSample(Sample sample) {
   if (samples_.size() > kSamplesMax) samples_.pop_front();
 }
 
-void HistoryRecorder::AddEvents(const TransportStatus& status, int64_t now_ms) {
+void HistoryRecorder::AddEvents(const TransportStatus& status, const StreamList& list,
+                                int64_t now_ms) {
   std::vector<Event> events = FindEvents(last_, status, now_ms);
+  AddNewLeaders(list, now_ms, &terms_, &events);
   last_ = status;
   MutexLock lock(&mu_);
   for (Event& event : events) {

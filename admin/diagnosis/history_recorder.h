@@ -9,6 +9,7 @@
 #include <string>
 
 #include "admin/admin.pb.h"
+#include "admin/diagnosis/events.h"
 #include "base/mutex.h"
 #include "transport/status.h"
 
@@ -32,7 +33,7 @@ class HistoryRecorder {
   History Get() const;
 
  private:
-  void AddEvents(const TransportStatus& status, int64_t now_ms);
+  void AddEvents(const TransportStatus& status, const StreamList& list, int64_t now_ms);
   // Gives the events the names of their peers, which can become known after the first events.
   void NameEvents(const StreamList& list);
   // Returns an equal event of the last minute after which the state of its stream has not changed,
@@ -45,6 +46,7 @@ class HistoryRecorder {
   TransportStatus sampled_;                // The status of the last sample.
   int64_t sampled_ms_ = 0;                 // 0 before the first call.
   std::map<uint64_t, std::string> names_;  // Those of the peers in the last call.
+  LeaderTerms terms_;
 
   mutable Mutex mu_;
   std::deque<Sample> samples_ ABSL_GUARDED_BY(mu_);

@@ -37,6 +37,12 @@ bool MayUseStock(const Node& node, uint64_t id) {
                                member->stock() == ListedMember::STOCK_UNKNOWN);
 }
 
+const Member* FindMember(const Cluster& cluster, uint64_t id) {
+  const auto found =
+      absl::c_find_if(cluster.members(), [id](const Member& each) { return each.node() == id; });
+  return found == cluster.members().end() ? nullptr : &*found;
+}
+
 const Stream* StreamTo(const StreamList& list, uint64_t peer) {
   const auto found =
       absl::c_find_if(list.streams(), [peer](const Stream& each) { return each.node() == peer; });
@@ -60,6 +66,11 @@ std::string ArgumentFor(const Stream& peer) {
 
 std::string ArgumentFor(const Node& node) {
   return IsPlainName(node.name()) ? node.name() : absl::StrCat(node.node());
+}
+
+std::string ArgumentIn(const StreamList& list, uint64_t id) {
+  const std::string name = NameIn(list, id);
+  return IsPlainName(name) ? name : absl::StrCat(id);
 }
 
 }  // namespace hawser::admin

@@ -18,6 +18,8 @@ const ListedMember* FindListed(const Node& node, uint64_t id);
 bool MayVote(const Node& node, uint64_t id);
 // Returns true if `id` has no link to `node`, and works or may work over the stock transport.
 bool MayUseStock(const Node& node, uint64_t id);
+// Returns the member `id` of `cluster`, or nullptr if there is none.
+const Member* FindMember(const Cluster& cluster, uint64_t id);
 // Returns the stream to `peer`, or nullptr if there is none.
 const Stream* StreamTo(const StreamList& list, uint64_t peer);
 
@@ -33,6 +35,7 @@ std::string NameIn(const StreamList& list, uint64_t id);
 // or hawserctl could take the name for something else.
 std::string ArgumentFor(const Stream& peer);
 std::string ArgumentFor(const Node& node);
+std::string ArgumentIn(const StreamList& list, uint64_t id);
 
 }  // namespace hawser::admin
 

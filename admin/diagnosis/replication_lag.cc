@@ -47,7 +47,11 @@ void ReplicationLag::Update(const TransportStatus& status, int64_t now_ms) {
   for (const GroupStatus& group : status.busiest_groups) {
     Log& log = logs[group.group];
     const auto before = logs_.find(group.group);
-    if (before != logs_.end()) log = std::move(before->second);
+    if (before != logs_.end() && before->second.restarts == group.restarts) {
+      log = std::move(before->second);
+    }
+    log.restarts = group.restarts;
+    UpdateLeader(status, group.group, &log);
     UpdateLog(status, group.group, &log);
   }
   logs_ = std::move(logs);
@@ -69,6 +73,20 @@ void ReplicationLag::UpdateEntryBytes(const TransportStatus& status) {
     entry_bytes_ = (now.bytes - before.bytes) / most;
   }
   sent_ = std::move(sent);
+}
+
+void ReplicationLag::UpdateLeader(const TransportStatus& status, GroupId group, Log* log) {
+  const auto see_append = [log](NodeId sender, uint64_t term) {
+    if (term <= log->leader_term) return;
+    log->leader = sender;
+    log->leader_term = term;
+  };
+  for (const PeerStatus& peer : status.peers) {
+    const LogStatus* const each = FindLog(peer, group);
+    if (each == nullptr) continue;
+    see_append(status.node, each->sent_term);
+    see_append(peer.node, each->led_term);
+  }
 }
 
 void ReplicationLag::UpdateLog(const TransportStatus& status, GroupId group, Log* log) const {
@@ -95,7 +113,7 @@ void ReplicationLag::UpdateLog(const TransportStatus& status, GroupId group, Log
   if (leads && newest.sent_index > log->last()) AddEnd(newest.sent_index, log);
   for (const PeerStatus& peer : status.peers) {
     const LogStatus* const each = FindLog(peer, group);
-    if (each != nullptr && each->left && !GetsSnapshot(status, peer.node)) {
+    if (each != nullptr && (each->not_member || (each->left && !GetsSnapshot(status, peer.node)))) {
       log->followers.erase(peer.node);
       continue;
     }
@@ -177,6 +195,23 @@ void ReplicationLag::Fill(const PeerStatus& peer, Behind* behind) const {
   behind->set_entries(peer.entries_waiting);
   behind->set_age_ms(peer.append_waiting_ms);
   behind->set_bytes(peer.queued[append].bytes + peer.in_flight[append].bytes);
+}
+
+void ReplicationLag::FillLeaders(Node* node) const {
+  node->set_leads(leads());
+  node->set_leads_other_groups(leads_others_);
+  for (const Group& group : node->groups()) {
+    const auto found = logs_.find(group.group());
+    if (found == logs_.end() || found->second.leader == 0) continue;
+    // The leader of a later term need not have sent an append to this node.
+    if (found->second.leader != node->node() && found->second.leader_term < found->second.term) {
+      continue;
+    }
+    GroupLeader* const leader = node->add_leaders();
+    leader->set_group(group.group());
+    leader->set_term(found->second.leader_term);
+    leader->set_node(found->second.leader);
+  }
 }
 
 bool ReplicationLag::leads() const {

@@ -30,6 +30,8 @@ class ReplicationLag {
   // Fills in how far `peer`, which must be part of the last status, is behind, or that this is
   // unknown.
   void Fill(const PeerStatus& peer, Behind* behind) const;
+  // Fills in whether this node leads, and the leaders of the busiest groups.
+  void FillLeaders(Node* node) const;
   // Returns true if this node leads at least one group.
   bool leads() const;
   // Returns a sentence about what Fill does not cover, or "".
@@ -54,8 +56,12 @@ class ReplicationLag {
   };
   // The log of a group.
   struct Log {
-    uint64_t term = 0;  // The highest term in any message.
+    uint32_t restarts = 0;  // GroupStatus::restarts at the last Update.
+    uint64_t term = 0;      // The highest term in any message.
     bool leads = false;
+    // The sender of the append with the highest term, and that term. 0 without appends.
+    NodeId leader = 0;
+    uint64_t leader_term = 0;
     std::deque<End> ends;  // In ascending order. Empty until this node leads.
     // The last entry of each follower. While this node does not lead, contains only peers that are
     // not connected, with the last entry that this node had when they were lost.
@@ -64,6 +70,7 @@ class ReplicationLag {
     uint64_t last() const { return ends.empty() ? 0 : ends.back().index; }
   };
 
+  static void UpdateLeader(const TransportStatus& status, GroupId group, Log* log);
   void UpdateLog(const TransportStatus& status, GroupId group, Log* log) const;
   // Returns true if messages do not show what the connected follower `peer` has of `log`. `seen` is
   // what its connection knows about this log, or nullptr.

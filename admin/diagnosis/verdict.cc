@@ -148,8 +148,14 @@ Verdict VerdictOf(const Cluster& cluster,
     all_groups += set.groups();
   }
   std::string text = QuorumText(worst);
-  if (sets.size() > 1) {
-    absl::StrAppend(&text, " This applies to ", worst_groups, " of ", all_groups, " groups.");
+  // A member is behind if it is so in any group.
+  const bool is_upper_limit =
+      all_groups > 1 && absl::c_any_of(cluster.members(), [](const Member& each) {
+        return each.state() == kMemberBehind && !each.non_voter();
+      });
+  if (sets.size() > 1 || is_upper_limit) {
+    absl::StrAppend(&text, " This applies to ", is_upper_limit ? "up to " : "", worst_groups,
+                    " of ", all_groups, " groups.");
   }
   return {worst.voters, static_cast<uint32_t>(worst.working.size()), worst.needed(),
           worst.outlook == Outlook::kSplit, text};
@@ -160,16 +166,20 @@ bool HasLost(const Member& from, const Member& to) {
          !absl::c_linear_search(to.report().connected(), from.node());
 }
 
-bool HasLostMajority(const Member& member, const Cluster& cluster) {
-  uint32_t voters = 0;
-  uint32_t reached = 0;
-  for (const Member& other : cluster.members()) {
-    if (other.non_voter()) continue;
-    ++voters;
-    const bool absent = other.state() == kMemberDown || other.state() == kMemberDrained;
-    if (!absent && !HasLost(member, other)) ++reached;
+bool HasLostMajorities(const Member& member, const Cluster& cluster,
+                       const google::protobuf::RepeatedPtrField<VoterSet>& sets) {
+  const auto may_reach = [&](uint64_t node) {
+    const Member* const other = FindMember(cluster, node);
+    return other == nullptr || (other->state() != kMemberDown && other->state() != kMemberDrained &&
+                                !HasLost(member, *other));
+  };
+  bool votes = false;
+  for (const VoterSet& set : sets) {
+    if (!absl::c_linear_search(set.voters(), member.node())) continue;
+    if (absl::c_count_if(set.voters(), may_reach) > set.voters_size() / 2) return false;
+    votes = true;
   }
-  return voters == cluster.voters() && reached < cluster.needed();
+  return votes;
 }
 
 bool Responds(const Member& member) {

@@ -32,9 +32,9 @@ Verdict VerdictOf(const Cluster& cluster, const google::protobuf::RepeatedPtrFie
 // Returns true if `from` reports that it has lost `to`, and `to` does not report the opposite.
 bool HasLost(const Member& from, const Member& to);
 
-// Returns true if `member` has lost so many voters that it cannot commit. Returns false if the
-// voters are not known, or differ between groups.
-bool HasLostMajority(const Member& member, const Cluster& cluster);
+// Returns true if `member` votes in some of `sets`, and has lost the majority of each of them.
+bool HasLostMajorities(const Member& member, const Cluster& cluster,
+                       const google::protobuf::RepeatedPtrField<VoterSet>& sets);
 
 // Returns true if `member` is known to run, even if it is behind.
 bool Responds(const Member& member);

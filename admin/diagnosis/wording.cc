@@ -4,7 +4,6 @@
 #include <vector>
 
 #include "absl/algorithm/container.h"
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/strip.h"
@@ -17,6 +16,12 @@ namespace {
 
 bool HasLinkReason(const Stream& stream, LinkReason reason) {
   return stream.link_reason() == LinkReasonText(reason);
+}
+
+// Attempts to connect alternate between these two reasons.
+bool RetriesRdma(const Stream& stream) {
+  return HasLinkReason(stream, LinkReason::kRdmaFailed) ||
+         HasLinkReason(stream, LinkReason::kRdmaDialing);
 }
 
 }  // namespace
@@ -41,29 +46,32 @@ std::string LinksNote(const StreamList& list) {
   return absl::c_any_of(list.streams(), &IsGrpcOnly) ? "without RDMA" : "";
 }
 
-bool IsCauseReported(const Stream& stream) {
-  return absl::StartsWith(stream.rdma_text(), "node ") &&
-         absl::StrContains(stream.rdma_text(), " reports: ");
+bool IsInFallback(const Stream& stream) {
+  const bool continues = stream.has_last_fallback() && stream.link() == LINK_GRPC &&
+                         stream.last_fallback().age_ms() <= stream.link_age_ms();
+  return continues && (stream.fallen_back() || RetriesRdma(stream));
 }
 
-std::string LinkReasonNote(const Stream& stream) {
+std::string CauseForGrpc(const Stream& stream) {
   if (stream.fallen_back()) return absl::StrCat("rdma failed: ", stream.rdma_text());
-  if (stream.link() == LINK_GRPC && IsCauseReported(stream) &&
+  if (stream.link() == LINK_GRPC && stream.rdma_text_is_reported() &&
       !HasLinkReason(stream, LinkReason::kPinned)) {
     return stream.rdma_text();
   }
-  // Attempts to connect alternate between these two reasons.
-  if (HasLinkReason(stream, LinkReason::kRdmaFailed) ||
-      HasLinkReason(stream, LinkReason::kRdmaDialing)) {
-    // An older fallback has not led to the current link.
-    if (stream.has_last_fallback() && stream.last_fallback().age_ms() <= stream.link_age_ms()) {
-      return absl::StrCat("rdma failed: ", stream.last_fallback().cause());
-    }
-    for (const RdmaPath& path : stream.rdma_paths()) {
-      if (!path.failure().empty()) return absl::StrCat("rdma failed: ", path.failure());
-    }
+  if (!RetriesRdma(stream)) return "";
+  // An older fallback has not led to the current link.
+  if (stream.has_last_fallback() && stream.last_fallback().age_ms() <= stream.link_age_ms()) {
+    return absl::StrCat("rdma failed: ", stream.last_fallback().cause());
   }
-  return stream.link_reason();
+  for (const RdmaPath& path : stream.rdma_paths()) {
+    if (!path.failure().empty()) return absl::StrCat("rdma failed: ", path.failure());
+  }
+  return "";
+}
+
+std::string LinkReasonNote(const Stream& stream) {
+  const std::string cause = CauseForGrpc(stream);
+  return cause.empty() ? stream.link_reason() : cause;
 }
 
 std::string LinkNote(const Stream& stream) {
@@ -75,6 +83,13 @@ std::string LinkNote(const Stream& stream) {
 bool IsLinkUp(const Stream& stream, LinkKind kind) {
   return absl::c_any_of(stream.links(),
                         [kind](const Link& link) { return link.kind() == kind && link.up(); });
+}
+
+MessageKind AppendsOf(const Traffic& traffic) {
+  for (const MessageKind& kind : traffic.kinds()) {
+    if (kind.type() == "MsgApp") return kind;
+  }
+  return {};
 }
 
 std::string FallbackCost(int64_t pause_us, uint64_t messages_lost) {

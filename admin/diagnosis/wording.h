@@ -27,12 +27,16 @@ bool HasEmulatedRdma(const StreamList& list);
 std::string LinksNote(const StreamList& list);
 // Returns why `stream` uses its link, or "" if the link or LinksNote already says so.
 std::string LinkNote(const Stream& stream);
+// Returns true if `stream` still uses gRPC because of its last fallback.
+bool IsInFallback(const Stream& stream);
+// Returns the failure or the report of the peer because of which `stream` does not use RDMA, or "".
+std::string CauseForGrpc(const Stream& stream);
 // Returns why `stream` uses its link, even if that is obvious.
 std::string LinkReasonNote(const Stream& stream);
-// Returns true if the peer has found the cause in `rdma_text`, which then begins with its name.
-bool IsCauseReported(const Stream& stream);
 // Returns true if the link of this kind is up, whether it is used or not.
 bool IsLinkUp(const Stream& stream, LinkKind kind);
+// Returns the counters of the appends in `traffic`.
+MessageKind AppendsOf(const Traffic& traffic);
 // Returns what a fallback has cost: "paused 210 ms, lost 3 messages".
 std::string FallbackCost(int64_t pause_us, uint64_t messages_lost);
 // Returns when the event loop of `node` polls, or "" if the node does not report that.

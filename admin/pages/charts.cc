@@ -117,7 +117,7 @@ std::string HourCard(const History& history, const Stream& stream, int64_t now_m
         Chart(PointsOf(history, stream.node(), frame.from_ms, chart.series, chart.without_link),
               frame, chart.name, chart.text, chart.base);
   }
-  return absl::StrCat("<section class=card><h2>The last ", SpanText(frame),
+  return absl::StrCat("<section class=card data-key=hour><h2>The last ", SpanText(frame),
                       "</h2><div class=plots>", charts, "</div></section>\n");
 }
 

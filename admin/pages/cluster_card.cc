@@ -5,6 +5,7 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
+#include "admin/diagnosis/advice.h"
 #include "admin/diagnosis/cluster.h"
 #include "admin/diagnosis/members.h"
 #include "admin/diagnosis/remote_text.h"
@@ -15,7 +16,7 @@
 namespace hawser::admin {
 namespace {
 
-// A node renews the report that it shares within this time (ReportExchange).
+// A node renews the report that it shares each second, and one of 0.3.5 within this time.
 constexpr int64_t kSharedMs = 3000;
 
 // Returns the part of "host:port" before the port.
@@ -75,7 +76,7 @@ std::string RoleCell(const Member& member, const StreamList& list) {
   if (!figures.empty() && member.node() != list.node().node()) {
     absl::StrAppend(&figures, "; up to ", AgeText(member.report().age_ms() + kSharedMs), " old");
   }
-  const std::string text = RoleText(member, list.cluster());
+  const std::string text = RoleText(member);
   const bool follows = Responds(member) && member.has_behind() && !member.behind().unknown();
   return Cell("Role", !text.empty() ? text : follows ? "follower" : kNoValue, figures);
 }
@@ -95,43 +96,40 @@ std::string MemberRow(const Member& member, const StreamList& list) {
           ? ""
           : absl::StrCat("<small class=bad>", TextHtml(member.problem()), "</small>");
   return absl::StrCat(
-      "<tr>", NodeCell(member, list), "<td class=text data-label=State><div>", StateBadge(member),
-      problem, "</div></td>", RoleCell(member, list),
+      "<tr data-key=", member.node(), ">", NodeCell(member, list),
+      "<td class=text data-label=State><div>", StateBadge(member), problem, "</div></td>",
+      RoleCell(member, list),
       BehindCell(member.has_behind() ? &member.behind() : nullptr, Responds(member)),
       DelayCell(member.delay()), "</tr>\n");
 }
 
 }  // namespace
 
-std::string Banner(const StreamList& list, const std::vector<Problem>& problems) {
-  const Cluster& cluster = list.cluster();
+std::string Banner(const Cluster& cluster) {
+  const auto banner = [&](absl::string_view color, absl::string_view html) {
+    return absl::StrCat("<div class=\"banner", color, "\" id=health><b>",
+                        EscapeHtml(cluster.summary()), "</b> ", html, "</div>\n");
+  };
+  if (cluster.problems().empty()) {
+    const bool is_good = IsCertain(cluster) && AreVotersLinked(cluster);
+    return is_good ? banner(" good", "This node is healthy.")
+                   : banner("", "This node sees no problem.");
+  }
   std::string items;
-  for (const std::string& alarm : AlarmsOf(cluster)) {
-    absl::StrAppend(&items, "<li>alarm: ", EscapeHtml(alarm), "</li>");
+  bool only_warnings = cluster.working() >= cluster.needed();
+  for (int i = 0; i < cluster.problems_size(); ++i) {
+    const Problem& problem = cluster.problems(i);
+    only_warnings = only_warnings && IsWarning(problem.kind());
+    absl::StrAppend(&items, "<li data-key=", problem.kind(), "-", problem.node(), ">",
+                    TextHtml(problem.text()));
+    if (!SharesAdviceWithNext(cluster, i)) {
+      absl::StrAppend(&items, "<div class=advice>", EscapeHtml(problem.advice()),
+                      " <span class=quiet>Runbook: ", EscapeHtml(problem.runbook()),
+                      "</span></div>");
+    }
+    items += "</li>";
   }
-  for (const Member& member : cluster.members()) {
-    if (member.problem().empty()) continue;
-    const std::string name =
-        member.node() == list.node().node() ? "this node" : absl::StrCat("peer ", NameOf(member));
-    absl::StrAppend(&items, "<li>", EscapeHtml(name), " ", TextHtml(member.problem()), "</li>");
-  }
-  // A stream that has fallen back still works.
-  bool only_warnings = items.empty();
-  for (const Problem& problem : problems) {
-    if (IsFound(problem, cluster)) continue;
-    if (problem.about != Problem::About::kFallback) only_warnings = false;
-    absl::StrAppend(&items, "<li>", TextHtml(problem.text), "</li>");
-  }
-  const std::string& verdict = cluster.summary();
-  if (items.empty() && (!IsCertain(cluster) || !AreVotersLinked(cluster))) {
-    return absl::StrCat("<div class=banner id=health><b>", EscapeHtml(verdict),
-                        "</b> This node sees no problem.</div>\n");
-  }
-  const char* const color = only_warnings ? "warn" : "bad";
-  return absl::StrCat(
-      "<div class=\"banner ", items.empty() ? "good" : color, "\" id=health><b>",
-      EscapeHtml(verdict), "</b> ",
-      items.empty() ? "This node is healthy." : absl::StrCat("<ul>", items, "</ul>"), "</div>\n");
+  return banner(only_warnings ? " warn" : " bad", absl::StrCat("<ul>", items, "</ul>"));
 }
 
 std::string ClusterCard(const StreamList& list) {
@@ -139,7 +137,8 @@ std::string ClusterCard(const StreamList& list) {
   std::string rows;
   for (const Member& member : list.cluster().members()) rows += MemberRow(member, list);
   return absl::StrCat(
-      "<section class=card><h2>Cluster</h2><table class=rows id=cluster><tr><th><th>State<th>Role"
+      "<section class=card data-key=cluster><h2>Cluster</h2><table class=rows "
+      "id=cluster><tr><th><th>State<th>Role"
       "<th>Behind<th>Response</tr>\n",
       rows, "</table>",
       list.node().behind_note().empty()

@@ -4,15 +4,13 @@
 // The parts of the status page that show the whole cluster.
 
 #include <string>
-#include <vector>
 
 #include "admin/admin.pb.h"
-#include "admin/diagnosis/health.h"
 
 namespace hawser::admin {
 
-// Returns the verdict for the cluster and all problems. `problems` are those of this node.
-std::string Banner(const StreamList& list, const std::vector<Problem>& problems);
+// Returns the verdict for the cluster, and each problem with its advice.
+std::string Banner(const Cluster& cluster);
 
 // Returns a card with a row for each member. The rows link to the status pages of the members.
 std::string ClusterCard(const StreamList& list);

@@ -83,6 +83,12 @@ std::string ByteRateText(double per_s) {
 }
 std::string CountOfText(double count) { return CountText(static_cast<uint64_t>(count)); }
 
+std::string ShareText(uint64_t part, uint64_t whole) {
+  if (whole == 0) return kNoValue;
+  const uint64_t permille = 1000 * part / whole;
+  return absl::StrCat(permille / 10, ".", permille % 10, " %");
+}
+
 std::string BehindCell(const Behind* behind, bool responds) {
   if (behind == nullptr) return Cell("Behind", kNoValue);
   if (behind->age_ms() < kBehindMsMin) {

@@ -41,6 +41,8 @@ std::string UsText(double us);
 std::string RateText(double per_s);
 std::string ByteRateText(double per_s);
 std::string CountOfText(double count);
+// Returns "99.9 %", rounded down, or kNoValue if `whole` is 0.
+std::string ShareText(uint64_t part, uint64_t whole);
 
 // Returns the cell that says how far a follower is behind. `behind` is nullptr if the row is not
 // about a follower.

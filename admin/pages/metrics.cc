@@ -7,8 +7,10 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/strings/str_cat.h"
+#include "admin/diagnosis/cluster.h"
 #include "admin/diagnosis/health.h"
 #include "admin/diagnosis/members.h"
+#include "admin/diagnosis/wording.h"
 #include "admin/pages/metric_histogram.h"
 #include "transport/election.h"
 #include "transport/ledger.h"
@@ -83,8 +85,6 @@ constexpr FigureOf<Node> kNodeFigures[] = {
     {"hawser_compression_cpu_seconds_total", kCounter, nullptr,
      "CPU time that compressing payloads has taken.",
      [](const Node& node, Emit emit) { emit("", D(node.compression_cpu_us()) / 1e6); }},
-    {"hawser_leads", kGauge, nullptr, "1 if the node leads at least one Raft group.",
-     [](const Node& node, Emit emit) { emit("", node.leads() ? 1 : 0); }},
     {"hawser_alarm", kGauge, nullptr, "1 while the Raft has an alarm, such as etcd's NOSPACE.",
      [](const Node& node, Emit emit) { emit("", node.alarm().empty() ? 0 : 1); }},
     {"hawser_elections_total", kCounter, "evidence",
@@ -116,6 +116,13 @@ constexpr FigureOf<Node> kNodeFigures[] = {
      [](const Node& node, Emit emit) {
        for (const Group& each : node.groups()) emit(absl::StrCat(each.group()), D(each.bytes()));
      }},
+};
+
+constexpr FigureOf<StreamList> kRoleFigures[] = {
+    {"hawser_leads", kGauge, nullptr,
+     "1 if the node leads at least one Raft group. 0 once a member knows a leader of a later term, "
+     "or the node has lost its quorum.",
+     [](const StreamList& list, Emit emit) { emit("", LeadsQuorum(list) ? 1 : 0); }},
 };
 
 constexpr FigureOf<Cluster> kClusterFigures[] = {
@@ -283,6 +290,18 @@ constexpr FigureOf<Stream> kStreamFigures[] = {
        emit("sent", D(stream.sent().bytes_saved()));
        emit("received", D(stream.received().bytes_saved()));
      }},
+    {"hawser_codec_appends_total", kCounter, "direction",
+     "Appends that the codec has encoded or decoded.",
+     [](const Stream& stream, Emit emit) {
+       emit("sent", D(AppendsOf(stream.sent()).messages()));
+       emit("received", D(AppendsOf(stream.received()).messages()));
+     }},
+    {"hawser_codec_predicted_appends_total", kCounter, "direction",
+     "Appends that needed neither a term nor an index, because the receiver could predict them.",
+     [](const Stream& stream, Emit emit) {
+       emit("sent", D(AppendsOf(stream.sent()).predicted()));
+       emit("received", D(AppendsOf(stream.received()).predicted()));
+     }},
     {"hawser_compression_bytes_total", kCounter, "stage",
      "Payloads that were sent while the option compression was in effect, and what was sent for "
      "them.",
@@ -404,6 +423,10 @@ std::vector<MetricFamily> MetricsOf(const StreamList& list) {
   for (const FigureOf<Node>& figure : kNodeFigures) {
     families.push_back(Family(figure.name, figure.help, figure.type));
     Collect(figure, list.node(), {}, &families.back());
+  }
+  for (const FigureOf<StreamList>& figure : kRoleFigures) {
+    families.push_back(Family(figure.name, figure.help, figure.type));
+    Collect(figure, list, {}, &families.back());
   }
   for (const FigureOf<Cluster>& figure : kClusterFigures) {
     families.push_back(Family(figure.name, figure.help, figure.type));

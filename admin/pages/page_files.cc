@@ -23,7 +23,8 @@ body {
 }
 a { color: var(--accent); text-decoration: none; }
 a:hover { text-decoration: underline; }
-header { display: flex; align-items: baseline; gap: 16px; margin-bottom: 16px; flex-wrap: wrap; }
+header { display: flex; align-items: baseline; gap: 0 16px; margin-bottom: 16px; flex-wrap: wrap; }
+header time { margin-left: auto; }
 h1 { font-size: 20px; margin: 0; }
 h2 { font-size: 14px; margin: 0; padding: 12px 16px; border-bottom: 1px solid var(--border); }
 .quiet { color: var(--quiet); }
@@ -37,6 +38,21 @@ h2 { font-size: 14px; margin: 0; padding: 12px 16px; border-bottom: 1px solid va
 }
 .banner { background: var(--border); border-radius: 8px; margin-bottom: 16px; padding: 10px 16px; }
 .banner ul { margin: 0; padding-left: 18px; }
+.banner li + li { margin-top: 6px; }
+.advice { color: var(--text); }
+#lost {
+  border: 2px solid var(--bad); font-weight: 600; position: sticky; top: 8px; z-index: 1;
+}
+.stale main, main.blocked .card { filter: grayscale(1); opacity: .5; }
+.stale #health:not(.bad, .warn) { display: none; }
+.tables {
+  display: grid; gap: 12px 32px;
+  grid-template-columns: repeat(auto-fit, minmax(min(340px, 100%), 1fr));
+}
+.tables table { align-self: start; }
+.tables th, .tables td { padding: 5px 16px; white-space: normal; }
+.tables td.number { white-space: nowrap; }
+.tables .part td:first-child { padding-left: 32px; }
 .good { color: var(--good); }
 .bad { color: var(--bad); }
 .warn { color: var(--warn); }
@@ -121,45 +137,16 @@ figcaption .quiet { display: block; font-size: 12px; }
   #events td { display: block; padding: 0; }
   #events td:first-child { display: flex; flex-basis: 100%; }
   #streams td { padding-right: 16px; }
+  .tables table { display: table; }
+  .tables tbody { display: table-row-group; }
+  .tables tr { display: table-row; }
+  .tables td, .tables td.number { display: table-cell; overflow-wrap: normal; }
+  .tables td.number { text-align: right; }
+  .tables th, .tables td { padding: 5px 8px; }
   .plot { width: 100%; }
   td > div:has(.plot) { width: 100%; }
   .plots { grid-template-columns: minmax(0, 1fr); }
 }
 )css";
-
-const char kScript[] = R"js('use strict';
-const lost = document.getElementById('lost');
-// Shows the value under the pointer.
-document.addEventListener('pointermove', (event) => {
-  const chart = event.target.closest('.chart');
-  for (const old of document.querySelectorAll('.chart output')) old.textContent = '';
-  if (!chart) return;
-  const box = chart.querySelector('svg').getBoundingClientRect();
-  const at = 1000 * (event.clientX - box.left) / box.width;
-  const values = chart.dataset.values.split(';').slice(0, -1).map((value) => value.split(','));
-  if (values.length === 0) return;
-  const distance = (value) => Math.abs(value[0] - at);
-  const [x, text] = values.reduce((a, b) => distance(a) <= distance(b) ? a : b);
-  const {from, to} = chart.dataset;
-  const time = new Date(Number(from) + (to - from) * x / 1000).toISOString().slice(11, 19);
-  chart.querySelector('output').textContent = `${time}  ${text}`;
-});
-async function refresh() {
-  try {
-    const response = await fetch(location.href, {signal: AbortSignal.timeout(5000)});
-    if (!response.ok) throw new Error(response.statusText);
-    const page = new DOMParser().parseFromString(await response.text(), 'text/html');
-    // A new page would end the selection of text that somebody wants to copy.
-    if (String(getSelection()) === '') {
-      document.querySelector('main').replaceWith(page.querySelector('main'));
-    }
-    lost.hidden = true;
-  } catch (error) {
-    lost.hidden = false;
-  }
-  setTimeout(refresh, 2000);
-}
-setTimeout(refresh, 2000);
-)js";
 
 }  // namespace hawser::admin

@@ -1,7 +1,7 @@
 #ifndef HAWSER_ADMIN_PAGES_PAGE_FILES_H_
 #define HAWSER_ADMIN_PAGES_PAGE_FILES_H_
 
-// The style sheet and the script of the status page.
+// The style sheet (page_files.cc) and the script (page_script.cc) of the status page.
 
 namespace hawser::admin {
 

@@ -103,7 +103,7 @@ std::string Chart(const std::vector<PlotPoint>& points, const PlotFrame& frame,
   scaled.top = RoundUp(max, base);
   const double newest = points.empty() ? 0 : points.back().value;
   return absl::StrCat("<figure><figcaption><span>", EscapeHtml(label),
-                      "</span><span class=quiet>now ", text(newest), ", highest ", text(max),
+                      "</span><span class=quiet>last ", text(newest), ", highest ", text(max),
                       "</span></figcaption><div class=chart data-from=", frame.from_ms,
                       " data-to=", frame.to_ms, " data-values=\"", EscapeHtml(values),
                       "\"><div class=scale><span>", max > 0 ? text(scaled.top) : "",

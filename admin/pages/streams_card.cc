@@ -1,11 +1,7 @@
 #include "admin/pages/streams_card.h"
 
-#include <vector>
-
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "absl/strings/str_split.h"
 #include "admin/diagnosis/health.h"
 #include "admin/diagnosis/wording.h"
 #include "admin/pages/charts.h"
@@ -50,8 +46,10 @@ std::string RoundTripCell(const Stream& stream) {
   return Cell("Round trip", kNoValue);
 }
 
-std::string MessagesCell(const Stream& stream, const StreamSample& newest) {
+std::string MessagesCell(const Stream& stream, const StreamSample& sample) {
   const std::string waits = WaitsNote(stream);
+  // The newest sample is up to 10 s old.
+  const StreamSample& newest = Responds(stream) ? sample : StreamSample::default_instance();
   return HtmlCell("Messages",
                   absl::StrCat(RateText(newest.messages_per_s()), "<small>",
                                ByteRateText(newest.sent_bytes_per_s()), "</small><small>",
@@ -61,18 +59,11 @@ std::string MessagesCell(const Stream& stream, const StreamSample& newest) {
 
 // Counts both directions, because a follower sends no appends.
 std::string PredictedText(const Stream& stream) {
-  uint64_t appends = 0;
-  uint64_t predicted = 0;
-  for (const Traffic* traffic : {&stream.sent(), &stream.received()}) {
-    for (const MessageKind& kind : traffic->kinds()) {
-      if (kind.type() != "MsgApp") continue;
-      appends += kind.messages();
-      predicted += kind.predicted();
-    }
-  }
+  const MessageKind sent = AppendsOf(stream.sent());
+  const MessageKind received = AppendsOf(stream.received());
+  const uint64_t appends = sent.messages() + received.messages();
   if (appends == 0) return "no appends";
-  const uint64_t permille = 1000 * predicted / appends;
-  return absl::StrCat(permille / 10, ".", permille % 10, " % predicted");
+  return absl::StrCat(ShareText(sent.predicted() + received.predicted(), appends), " predicted");
 }
 
 std::string CodecCell(const Stream& stream) {
@@ -103,26 +94,22 @@ std::string FallbackCellWith(absl::string_view label, const Stream& stream,
 // Returns true if the page's banner says why `stream` does not use RDMA.
 bool IsCauseInBanner(const Stream& stream) { return stream.fallen_back() && !stream.not_member(); }
 
-// Returns true if `text` has the cause of the last fallback, whichever node has reported it.
-bool StatesLastFallback(absl::string_view text, const Stream& stream) {
-  const std::vector<absl::string_view> parts =
-      absl::StrSplit(stream.last_fallback().cause(), absl::MaxSplits(" reports: ", 1));
-  return absl::StrContains(text, parts.back());
-}
-
 // Returns a row with the causes that are too long for a cell, or "" if there are none.
 std::string CausesRow(const Stream& stream) {
-  const std::string note = LinkReasonNote(stream);
-  const std::string& cause = stream.last_fallback().cause();
-  std::string html = IsCauseInBanner(stream) || note == stream.link_reason() ? "" : NoteHtml(note);
-  if (!StatesLastFallback(note, stream)) html += NoteHtml(absl::StrCat("Last fallback: ", cause));
-  return html.empty() ? "" : absl::StrCat("<tr class=causes><td colspan=9>", html, "</td></tr>\n");
+  std::string html = IsCauseInBanner(stream) ? "" : NoteHtml(CauseForGrpc(stream));
+  if (stream.has_last_fallback() && !IsInFallback(stream)) {
+    html += NoteHtml(absl::StrCat("Last fallback: ", stream.last_fallback().cause()));
+  }
+  if (html.empty()) return "";
+  return absl::StrCat("<tr class=causes data-key=causes", stream.node(), "><td colspan=9>", html,
+                      "</td></tr>\n");
 }
 
 std::string StreamRow(const Stream& stream, const History& history, const PlotFrame& frame) {
   const std::string why = stream.fallen_back() ? "rdma failed" : stream.link_reason();
   return absl::StrCat(
-      "<tr>", PeerCell(stream), StateCell("State", stream), LinkBadgeCell("Link", stream),
+      "<tr data-key=", stream.node(), ">", PeerCell(stream), StateCell("State", stream),
+      LinkBadgeCell("Link", stream),
       HtmlCell("Why", absl::StrCat("<span class=why>", TextHtml(why), "</span>")),
       RoundTripCell(stream), MessagesCell(stream, NewestOf(history, stream.node())),
       HtmlCell("", LinkPlot(history, stream, frame) + MessagesPlot(history, stream.node(), frame)),
@@ -154,10 +141,7 @@ std::string LinkReasonCell(absl::string_view label, const Stream& stream) {
 }
 
 std::string FallbackCell(absl::string_view label, const Stream& stream) {
-  const std::string& cause = stream.last_fallback().cause();
-  const bool is_stated = StatesLastFallback(LinkReasonNote(stream), stream) ||
-                         StatesLastFallback(stream.rdma_text(), stream);
-  return FallbackCellWith(label, stream, is_stated ? "" : absl::StrCat(": ", cause));
+  return FallbackCellWith(label, stream, absl::StrCat(": ", stream.last_fallback().cause()));
 }
 
 std::string StreamsCard(const StreamList& list, const History& history, int64_t now_ms) {
@@ -166,7 +150,7 @@ std::string StreamsCard(const StreamList& list, const History& history, int64_t 
   for (const Stream& stream : list.streams()) rows += StreamRow(stream, history, frame);
   if (list.streams().empty()) rows = "<tr><td colspan=9>This node has no peers.</td></tr>";
   const std::string note = LinksNote(list);
-  return absl::StrCat("<section class=card><h2>Streams <span class=quiet>", note,
+  return absl::StrCat("<section class=card data-key=streams><h2>Streams <span class=quiet>", note,
                       note.empty() ? "" : "; ", "this node ", PollingNote(list.node()),
                       "; plots show the last ", SpanText(frame),
                       "</span></h2><table class=rows id=streams><tr><th><th>State<th>Link<th>Why"

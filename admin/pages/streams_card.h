@@ -15,8 +15,7 @@ namespace hawser::admin {
 // Returns the card of the front page.
 std::string StreamsCard(const StreamList& list, const History& history, int64_t now_ms);
 
-// Return cells for the page of a stream, without the causes that its banner or Stream.rdma_text
-// state. For `label`, see Cell.
+// Return cells for the page of a stream. For `label`, see Cell.
 std::string StateCell(absl::string_view label, const Stream& stream);
 std::string LinkBadgeCell(absl::string_view label, const Stream& stream);
 std::string LinkReasonCell(absl::string_view label, const Stream& stream);

@@ -2,6 +2,7 @@
 
 #include <map>
 
+#include "absl/algorithm/container.h"
 #include "admin/diagnosis/members.h"
 #include "transport/wire/clean_text.h"
 
@@ -43,6 +44,12 @@ void ApplyRaftView(const RaftView& view, StreamList* list) {
   if (!view.members.empty()) ReplaceMembers(view, list);
   const bool deposed = node->leads() && view.role == RaftRole::kFollower;
   if (view.role != RaftRole::kUnknown) node->set_leads(view.role == RaftRole::kLeader);
+  // The appends of a later term can take the stock transport.
+  const bool uses_stock = absl::c_any_of(node->members(), [node](const ListedMember& member) {
+    return MayUseStock(*node, member.node());
+  });
+  const bool knows_other = !node->leaders().empty() && node->leaders(0).node() != node->node();
+  if (view.role == RaftRole::kLeader && knows_other && uses_stock) node->clear_leaders();
   for (Stream& stream : *list->mutable_streams()) {
     if (!deposed && !MayUseStock(*node, stream.node())) continue;
     stream.mutable_delay()->Clear();

@@ -123,9 +123,10 @@ void ReportExchange::Update(int64_t now_ns, absl::Time now, StreamList* list) {
   NodeReports reports = Reports(now_ns);
   reports[own.node()] = own;
   *list->mutable_cluster() = ClusterOf(*list, reports, now);
-  if (now_ns >= asked_ns_ + kAskEveryNs) {
-    AdapterApi(transport_).ShareStatus(own.SerializeAsString());
+  if (const Member* const judged = FindMember(list->cluster(), own.node())) {
+    list->mutable_node()->set_leads(judged->report().leads());
   }
+  AdapterApi(transport_).ShareStatus(own.SerializeAsString());
   Ask(*list, now_ns, now);
 }
 

@@ -114,6 +114,19 @@ bool StatusPoller::AwaitDue() {
   return false;
 }
 
+void StatusPoller::NotePauses(const SharedSnapshot& before, Snapshot* snapshot) {
+  const int64_t now_ns = snapshot->taken_ns;
+  if (snapshot->responds || before == nullptr) responded_ns_ = now_ns;
+  if (before == nullptr) return;
+  const int64_t interval_ns = std::max<int64_t>(kHistoryIntervalMs, limits_.interval_ms) * kMs;
+  const bool is_late = now_ns - before->taken_ns >= interval_ns + kRespondsNs;
+  if (is_late || !snapshot->responds) delay_.OnPause(now_ns / kMs, !before->responds);
+  // One late response can be that of a process that was paused as a whole.
+  if (!before->responds) {
+    snapshot->list.mutable_node()->set_blocked_ms((now_ns - responded_ns_) / kMs);
+  }
+}
+
 SharedSnapshot StatusPoller::Look(const SharedSnapshot& before) {
   const int64_t begin_ns = MonotonicNs();
   const TransportStatus status = source_();
@@ -122,9 +135,10 @@ SharedSnapshot StatusPoller::Look(const SharedSnapshot& before) {
   snapshot->taken_ns = MonotonicNs();
   snapshot->responds = snapshot->taken_ns - begin_ns < kRespondsNs;
   FillNode(status, snapshot->list.mutable_node());
+  NotePauses(before, snapshot.get());
   lag_.Update(status, snapshot->taken_ns / kMs);
   delay_.Update(status, snapshot->taken_ns / kMs);
-  snapshot->list.mutable_node()->set_leads(lag_.leads());
+  lag_.FillLeaders(snapshot->list.mutable_node());
   snapshot->list.mutable_node()->set_behind_note(lag_.Note());
   std::vector<std::string> keys;
   for (const PeerStatus& peer : status.peers) {

@@ -84,6 +84,8 @@ class StatusPoller {
   void Run();
   // Waits until the next snapshot is needed and due. Returns false if the poller has stopped.
   bool AwaitDue();
+  // Notices that the event loop is blocked, or that the whole process was paused.
+  void NotePauses(const SharedSnapshot& before, Snapshot* snapshot);
   // Takes a snapshot. `before` is the previous one, or nullptr.
   SharedSnapshot Look(const SharedSnapshot& before);
 
@@ -92,6 +94,7 @@ class StatusPoller {
   const Finish finish_;
   // Used only by the poller's thread.
   std::vector<std::string> keys_;  // The StateKey of each stream in the last snapshot.
+  int64_t responded_ns_ = 0;       // When the event loop has last responded in time.
   ReplicationLag lag_;
   AppendDelay delay_;
 

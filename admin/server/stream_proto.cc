@@ -266,6 +266,7 @@ void FillStream(const PeerStatus& peer, Stream* stream) {
   }
   stream->set_pinned(ProtoKind(peer.pinned));
   stream->set_rdma_text(peer.rdma_text);
+  stream->set_rdma_text_is_reported(peer.rdma_text_is_reported);
   for (const RdmaPathStatus& path : peer.rdma_paths) {
     RdmaPath* const out = stream->add_rdma_paths();
     out->set_local_address(path.local_address);

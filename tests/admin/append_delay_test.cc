@@ -47,6 +47,45 @@ TEST(AppendDelayTest, CauseIsWhereTheTimeIsSpent) {
   EXPECT_EQ(CauseOf(200, 210, 50), "handler");
 }
 
+TEST(AppendDelayTest, PauseOfThisProcessIsNotBlamedOnThePeer) {
+  Leader leader;
+  AppendDelay delays;
+  for (const int second : {0, 1, 2, 3, 4, 5, 6, 20, 21, 22, 23, 24, 25, 26, 27}) {
+    if (second == 20) delays.OnPause(1000 * second, /*continues=*/false);
+    delays.Update(leader.status, 1000 * second);
+    Delay delay;
+    delays.Fill(leader.status.peers[0], &delay);
+    EXPECT_EQ(delay.cause(), "") << second;
+    // The acknowledgement can be read after the first status.
+    if (second == 20) leader.status.peers[0].links[0].append_times.Add(14000 * kMs);
+  }
+}
+
+TEST(AppendDelayTest, FrequentPausesHideNoCause) {
+  Leader leader;
+  AppendDelay delays;
+  for (int second = 0; second < 60; ++second) {
+    if (second % 4 == 1) delays.OnPause(1000 * second, /*continues=*/false);
+    leader.status.peers[0].response_times.Add(300 * kMs);
+    delays.Update(leader.status, 1000 * second);
+    Delay delay;
+    delays.Fill(leader.status.peers[0], &delay);
+    EXPECT_EQ(delay.cause(), second < 7 ? "" : "disk") << second;
+  }
+}
+
+TEST(AppendDelayTest, TimesOfAPeerThatWasAbsentArePreliminary) {
+  Leader leader;
+  AppendDelay delays;
+  for (int second = 0; second < 20; ++second) {
+    leader.status.peers[0].state = second == 10 ? PeerState::kIdle : PeerState::kUp;
+    delays.Update(leader.status, 1000 * second);
+    Delay delay;
+    delays.Fill(leader.status.peers[0], &delay);
+    EXPECT_EQ(delay.preliminary(), second % 10 < 5) << second;
+  }
+}
+
 TEST(AppendDelayTest, PausedProcessIsNotTakenForASlowNetwork) {
   for (const int64_t tcp_rtt_ms : {30, 190}) {
     Leader leader;

@@ -240,9 +240,8 @@ TEST_F(ClusterTest, CertificateThatExpiresFirstIsNamed) {
   cluster = Judge();
   EXPECT_FALSE(cluster.healthy());
   EXPECT_EQ(cluster.findings(1),
-            "The certificate of node 3 expires 2023-11-17 22:13 UTC, before all others. Replace "
-            "it, or the CA that the node's log names: less than a week is left, which counts as a "
-            "problem.");
+            "The certificate of node 3 expires 2023-11-17 22:13 UTC, before all others, and less "
+            "than a week is left.");
 }
 
 TEST_F(ClusterTest, CertificateThatLastsForCenturiesIsNotNamed) {

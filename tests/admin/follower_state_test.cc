@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <string>
+#include <utility>
 
 #include "admin/diagnosis/replication_lag.h"
 
@@ -52,6 +53,48 @@ TEST(ReplicationLagTest, EntriesThatWereNeverSentToTheFollowerCount) {
   EXPECT_EQ(behind.age_ms(), 69000);
   EXPECT_EQ(behind.group(), kGroup);
   EXPECT_EQ(BehindOf(lag, leader.status.peers[1]).entries(), 0u);
+}
+
+TEST(ReplicationLagTest, PeerThatIsNoMemberOfAGroupIsNotBehindInIt) {
+  Leader leader;
+  ReplicationLag lag;
+  lag.Update(leader.status, 0);
+  leader.log(0).not_member = true;
+  leader.log(1).sent_index = leader.log(1).confirmed_index = 2000;
+  // The snapshot belongs to another group.
+  leader.status.transfers.push_back({2, /*call=*/1, "snapshot"});
+  for (const PeerState state : {PeerState::kUp, PeerState::kIdle}) {
+    leader.status.peers[0].state = state;
+    lag.Update(leader.status, 1000);
+    EXPECT_EQ(BehindOf(lag, leader.status.peers[0]).entries(), 0u);
+  }
+}
+
+TEST(ReplicationLagTest, LeaderIsTheSenderOfTheAppendWithTheHighestTerm) {
+  Leader leader;
+  ReplicationLag lag;
+  using NodeAndTerm = std::pair<uint64_t, uint64_t>;
+  const auto known = [&] {
+    lag.Update(leader.status, 0);
+    Node node;
+    node.set_node(1);
+    node.add_groups()->set_group(kGroup);
+    lag.FillLeaders(&node);
+    return node.leaders().empty() ? NodeAndTerm()
+                                  : NodeAndTerm(node.leaders(0).node(), node.leaders(0).term());
+  };
+  leader.status.node = 1;
+  leader.log(0).received_term = 8;  // A candidate.
+  EXPECT_EQ(known(), NodeAndTerm(1, 7));
+  leader.log(1).led_term = 8;
+  EXPECT_EQ(known(), NodeAndTerm(3, 8));
+  leader.log(1) = {kGroup};  // The peer has a new process.
+  EXPECT_EQ(known(), NodeAndTerm(3, 8));
+  leader.log(0).received_term = 9;
+  EXPECT_EQ(known(), NodeAndTerm());
+  leader.status.busiest_groups[0].restarts = 1;  // The group has a new replica.
+  leader.log(0) = {kGroup, /*sent_term=*/2};
+  EXPECT_EQ(known(), NodeAndTerm(1, 2));
 }
 
 TEST(ReplicationLagTest, BytesFollowTheSizesOfTheEntries) {

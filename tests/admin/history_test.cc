@@ -45,6 +45,35 @@ std::vector<std::string> Texts(const std::vector<Event>& events) {
 
 using Expected = std::vector<std::string>;
 
+TEST(EventsTest, ReturnOfTheGrpcLinkIsAnEventUnlessRdmaHasFailedToo) {
+  TransportStatus before = HealthyNode();
+  before.peers[0].lacks_grpc = before.peers[1].lacks_grpc = true;
+  TransportStatus after = HealthyNode();
+  after.peers[0].links[0].up = after.peers[1].links[0].up = true;
+  after.peers[1].silent_ms = 3000;
+  EXPECT_EQ(Texts(FindEvents(before, after, kNowMs)), Expected{"2 fallback ready"});
+}
+
+TEST(EventsTest, LeaderOfALaterTermIsAnEvent) {
+  HistoryRecorder recorder;
+  StreamList list;
+  list.mutable_node()->add_groups()->set_group(7);
+  for (const uint64_t term : {4, 4, 0, 5, 5}) {
+    list.mutable_node()->clear_leaders();
+    if (term != 0) {
+      GroupLeader* const leader = list.mutable_node()->add_leaders();
+      leader->set_group(7);
+      leader->set_term(term);
+      leader->set_node(term - 2);
+    }
+    recorder.Add({}, list, kNowMs);
+  }
+  const History history = recorder.Get();
+  ASSERT_EQ(history.events_size(), 1);
+  EXPECT_EQ(history.events(0).what(), "new leader");
+  EXPECT_EQ(history.events(0).why(), "node 3 leads group 7 in term 5");
+}
+
 TEST(EventsTest, LostConnectionIsAProblemButAStoppedPeerIsNot) {
   const TransportStatus before = HealthyNode();
   TransportStatus after = before;

@@ -26,8 +26,12 @@ class StatusPageTest : public ::testing::Test {
     stream->set_node(2);
     stream->set_state("up");
   }
+  // Judges the cluster first, unless the test has filled it in.
   HttpResponse Get(const std::string& path) {
-    return PageAt(path, list_, recorder_, absl::FromUnixMillis(kNowMs));
+    StreamList list = list_;
+    const absl::Time now = absl::FromUnixMillis(kNowMs);
+    if (!list.has_cluster()) *list.mutable_cluster() = ClusterOf(list, {{1, ReportOf(list)}}, now);
+    return PageAt(path, list, recorder_, now);
   }
   // Records a sample every 10 s, from `from_s` until `to_s` seconds ago. `down` says whether the
   // peer was disconnected a number of seconds ago.
@@ -230,41 +234,84 @@ TEST_F(StatusPageTest, LinksHaveOneSpellingExceptInCommandsAndJson) {
   EXPECT_EQ(Get("/health").body, "peer 2 uses gRPC instead of RDMA: " + stream->rdma_text() + "\n");
 }
 
-TEST_F(StatusPageTest, CauseOfAFallbackIsStatedOnceDuringAndAfterIt) {
+TEST_F(StatusPageTest, EachEventKeepsItsCause) {
   TransportStatus status;
   status.node = 1;
-  status.peers.emplace_back().node = 2;
-  recorder_.Add(status, list_, kNowMs - 2000);
-  status.peers[0].last_fallback = {1, hawser::LinkKind::kGrpc, 0, 25000, 0, "a bent cable"};
-  recorder_.Add(status, list_, kNowMs - 1000);
+  PeerStatus& peer = status.peers.emplace_back();
+  peer.node = 2;
+  for (uint64_t number = 0; number <= 30; ++number) {
+    peer.last_fallback = {number, hawser::LinkKind::kGrpc, 0, static_cast<int64_t>(number),
+                          0,      "a bent cable"};
+    recorder_.Add(status, list_, kNowMs - 1000);
+  }
+  list_.mutable_streams(0)->mutable_last_fallback()->set_cause("a bent cable");
+  for (const char* path : {"/", "/peer/2"}) {
+    EXPECT_EQ(Count(Get(path).body, "to gRPC: a bent cable; paused"), 25) << path;
+    EXPECT_EQ(Count(Get(path).body, "lists 5 older events"), 1) << path;
+  }
+}
+
+TEST_F(StatusPageTest, FrontPageHasTheCauseOfAFallbackOnceDuringAndAfterIt) {
   Stream* const stream = list_.mutable_streams(0);
   stream->set_link(LINK_GRPC);
   stream->mutable_last_fallback()->set_cause("a bent cable");
-  const auto expect_once = [&] {
-    for (const char* path : {"/", "/peer/2"}) {
-      EXPECT_EQ(Count(Get(path).body, ">fallback<"), 1) << path;
-      EXPECT_EQ(Count(Get(path).body, "a bent cable"), 1) << path << stream->ShortDebugString();
-    }
-  };
-  for (const char* rdma_text : {"", "a bent cable", "node 2 reports: a bent cable", "no route"}) {
-    stream->set_rdma_text(rdma_text);
-    for (const char* link_reason : {"pinned", LinkReasonText(LinkReason::kRdmaFailed)}) {
-      stream->set_link_reason(link_reason);
-      for (const bool fallen_back : {true, false}) {
-        // A stream that has fallen back always has a cause.
-        stream->set_fallen_back(fallen_back && !stream->rdma_text().empty());
-        expect_once();
-      }
+  stream->set_rdma_text("a bent cable");
+  stream->set_link_reason(LinkReasonText(LinkReason::kRdmaFailed));
+  // The banner says nothing about a node that is not a member.
+  for (const bool not_member : {true, false}) {
+    stream->set_not_member(not_member);
+    for (const bool fallen_back : {true, false}) {
+      stream->set_fallen_back(fallen_back);
+      EXPECT_EQ(Count(Get("/").body, "a bent cable"), 1) << stream->ShortDebugString();
     }
   }
-  // The banner says nothing about a node that is not a member.
-  stream->set_rdma_text("a bent cable");
-  stream->set_fallen_back(true);
-  stream->set_not_member(true);
-  expect_once();
-  stream->mutable_last_fallback()->set_cause("node 2 reports: a loose plug");
-  stream->set_rdma_text("node 2 reports: link_error: a loose plug");
-  for (const char* path : {"/", "/peer/2"}) EXPECT_EQ(Count(Get(path).body, "a loose plug"), 1);
+  stream->set_link_reason("pinned");
+  EXPECT_EQ(Count(Get("/").body, "Last fallback: a bent cable"), 1);
+  stream->set_link(LINK_RDMA);
+  EXPECT_EQ(Count(Get("/").body, "Last fallback: a bent cable"), 1);
+}
+
+TEST_F(StatusPageTest, ProblemHasAdviceAndMarksTheTitleOfEachPage) {
+  for (const char* path : {"/", "/peer/2", "/peer/9"}) {
+    list_.mutable_streams(0)->set_state("up");
+    EXPECT_EQ(Count(Get(path).body, "<title>! "), 0) << path;
+    list_.mutable_streams(0)->set_state("idle");
+    EXPECT_EQ(Count(Get(path).body, "<title>! "), 1) << path;
+    EXPECT_EQ(Count(Get(path).body, "<div class=advice>Restart its process"), 1) << path;
+    EXPECT_EQ(Count(Get(path).body, "Runbook: HawserPeerDown"), 1) << path;
+  }
+}
+
+TEST_F(StatusPageTest, BlockedEventLoopIsAProblem) {
+  list_.mutable_node()->set_blocked_ms(6000);
+  EXPECT_EQ(Get("/health").status, 503);
+  EXPECT_EQ(Count(Get("/").body, "Node 1: the event loop has been blocked for 6s"), 1);
+  EXPECT_EQ(Count(Get("/").body, "There is no verdict: this node is blocked"), 1);
+}
+
+TEST_F(StatusPageTest, LeaderWithoutQuorumIsNoLeaderInTheMetrics) {
+  list_.mutable_node()->set_leads(true);
+  VoterSet* const set = list_.mutable_node()->add_voter_sets();
+  for (const uint64_t node : {1, 2}) {
+    set->add_voters(node);
+    ListedMember* const member = list_.mutable_node()->add_members();
+    member->set_node(node);
+    member->set_votes(true);
+  }
+  EXPECT_EQ(Count(Get("/metrics").body, "\nhawser_leads 1"), 1);
+  list_.mutable_streams(0)->set_state("idle");
+  EXPECT_EQ(Count(Get("/metrics").body, "\nhawser_leads 0"), 1);
+}
+
+TEST_F(StatusPageTest, PeerThatIsDownHasNoRateOfMessages) {
+  TransportStatus status;
+  status.peers.emplace_back().node = 2;
+  recorder_.Add(status, list_, kNowMs - 10000);
+  status.peers[0].ledger.acknowledged.messages = 610;
+  recorder_.Add(status, list_, kNowMs);
+  EXPECT_EQ(Count(Get("/").body, ">61/s<"), 1);
+  list_.mutable_streams(0)->set_state("idle");
+  EXPECT_EQ(Count(Get("/").body, ">61/s<"), 0);
 }
 
 TEST_F(StatusPageTest, LostGrpcLinkIsAProblemAndAMetric) {

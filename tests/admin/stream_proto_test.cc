@@ -46,6 +46,7 @@ TEST(StreamProtoTest, EveryFieldOfAStreamIsFilled) {
   peer.drain = DrainState::kDraining;
   peer.draining_there = true;
   peer.rdma_text = "no device";
+  peer.rdma_text_is_reported = true;
   peer.rdma_paths.push_back({"10.1.0.1", "10.1.0.7:18515", true, "cut", 3});
   peer.rdma_emulated = peer.fallen_back = peer.awaits_rdma = peer.lacks_grpc = true;
   peer.too_large = {300, 200, "raise it"};
@@ -106,6 +107,9 @@ TEST(StreamProtoTest, EveryFieldOfTheNodeIsFilled) {
   ApplyMembers(&list);
   node.mutable_application()->set_text("leader");  // StatusPoller fills these fields.
   node.set_leads(true);
+  node.set_leads_other_groups(true);
+  node.add_leaders();
+  node.set_blocked_ms(1);
   node.set_alarm("words");
   node.mutable_members(0)->set_stock(ListedMember::STOCK_LOST);
   node.set_behind_note("words");

@@ -105,7 +105,7 @@ TEST_F(VerdictTest, MemberAboutWhichNobodyReportsIsUnknown) {
       Judge().summary(),
       "The state of node n3 is not known. At least 2 of 3 voters are healthy; a quorum needs 2.");
   EXPECT_FALSE(Judge().healthy());
-  EXPECT_TRUE(Shows("/", "<div class=banner id=health>"));
+  EXPECT_TRUE(Shows("/", "banner warn\" id=health"));
 }
 
 TEST_F(VerdictTest, LastReportOfALostNodeSaysNothingAboutOthers) {
@@ -227,10 +227,10 @@ TEST_F(VerdictTest, WithoutMembersOnlyJsonAndMetricsCountThePeers) {
   EXPECT_EQ(Judge().findings(0), "2 of 2 voters are healthy; the quorum tolerates no failure.");
   EXPECT_EQ(Judge().voters(), 0u);
   EXPECT_TRUE(Shows("/metrics", "\nhawser_members 2"));
-  EXPECT_TRUE(Shows("/", "<div class=banner id=health><b>There is no verdict"));
+  EXPECT_TRUE(Shows("/", "\"banner\" id=health><b>There is no verdict"));
   EXPECT_FALSE(Shows("/", "voters are"));
   Lose(list_.mutable_streams(0));
-  EXPECT_TRUE(Shows("/", "<li>peer 2 has not been connected for 3s</li>"));
+  EXPECT_TRUE(Shows("/", ">Node 2 has not been connected for 3s.<"));
 }
 
 TEST_F(VerdictTest, MembersWithoutVotersAreNotCalledMissing) {
@@ -321,7 +321,8 @@ TEST_F(VerdictTest, AlarmPrecedesTheVerdictAndIsListedOnce) {
   EXPECT_FALSE(Judge().healthy());
   view_.alarm = "no <space>";
   EXPECT_EQ(Judge().findings_size(), 2);
-  EXPECT_TRUE(Shows("/", "<ul><li>alarm: no &lt;space&gt;</li></ul>"));
+  EXPECT_TRUE(Shows("/", ">Alarm: no &lt;space&gt;.<"));
+  EXPECT_EQ(Judge().problems_size(), 1);
   EXPECT_TRUE(Shows("/health", "alarm: no <space>\n"));
 }
 

@@ -18,7 +18,7 @@ from status_page_test import SCREENSHOTS, Browser  # noqa: E402
 
 DEMO = ["tools/kv_demo/run_demo.py", "tools/kv_demo/kv", "--card=tools/packaging/bin/hawser-card"]
 
-# The page replaces its content, so one script reads all that belongs together.
+# The page changes its content, so one script reads all that belongs together.
 READ_PAGE = """return {
     banner: document.querySelector('#health').className,
     rows: [...document.querySelectorAll('#streams tr')].slice(1).map(row => row.innerText)}"""
@@ -79,11 +79,13 @@ class DemoTest(unittest.TestCase):
         self.await_page(browser, "rdma", "good", rf"RDMA \(emulated\)\s+for \d.*{CODEC}")
         subprocess.run(cut, shell=True, check=True)
         self.await_page(browser, "fallback", "warn", rf"gRPC\s+for \d.*RDMA failed.*{COST}")
-        self.assertRegex(browser.text("#health"), r"instead of RDMA: \w")
+        self.assertRegex(browser.text("#health"), r"instead of RDMA; node \d reports: \w")
+        self.assertRegex(browser.run("return document.title"), "^! Node")
         self.assertNotRegex(browser.text("body"),
                             r"event \d+, status|failed: connecting|\b(rdma|grpc)\b")
         subprocess.run(restore, shell=True, check=True)
         self.await_page(browser, "restored", "good", rf"RDMA \(emulated\)\s+for \d.*{COST}")
+        self.assertRegex(browser.run("return document.title"), "^Node")
 
         for follower in re.findall(r"process (\d+)\)\n", output):
             os.kill(int(follower), signal.SIGKILL)

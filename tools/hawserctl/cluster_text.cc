@@ -1,13 +1,12 @@
 #include "tools/hawserctl/cluster_text.h"
 
-#include <algorithm>
 #include <map>
 #include <set>
 #include <utility>
 
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/strip.h"
+#include "admin/diagnosis/advice.h"
 #include "admin/diagnosis/cluster.h"
 #include "admin/diagnosis/health.h"
 #include "admin/diagnosis/members.h"
@@ -20,28 +19,6 @@
 namespace hawser::ctl {
 namespace {
 
-// Returns true if `cluster` does not show `problem`, which `node` has reported.
-bool IsNews(uint64_t node, const admin::Problem& problem, const admin::Cluster& cluster) {
-  switch (problem.about) {
-    case admin::Problem::About::kStream:
-      return true;
-    case admin::Problem::About::kMember:
-      // A node that has lost its connections reports all others.
-      return !admin::IsFound(problem, cluster) &&
-             std::none_of(
-                 cluster.members().begin(), cluster.members().end(),
-                 [&](const auto& each) { return each.node() == node && each.state() == "down"; });
-    case admin::Problem::About::kCertificate:
-      // The cluster has only the certificates of the members to which its node has a link.
-      return problem.node == node && cluster.voters() > 0 &&
-             std::any_of(cluster.members().begin(), cluster.members().end(), [&](const auto& each) {
-               return each.node() == node && each.certificate_expires_s() == 0;
-             });
-    default:
-      return false;
-  }
-}
-
 // Returns true if the node of `list` cannot tell yet whether all its streams will reach RDMA.
 bool AwaitsRdma(const admin::StreamList& list) {
   return absl::c_any_of(list.streams(), [](const admin::Stream& stream) {
@@ -49,15 +26,14 @@ bool AwaitsRdma(const admin::StreamList& list) {
   });
 }
 
-std::string MemberText(const admin::Member& member, const admin::Cluster& cluster,
-                       const NodeResponse& response) {
+std::string MemberText(const admin::Member& member, const NodeResponse& response) {
   const bool found = !response.address.empty();
   std::string text =
       absl::StrCat("node ", admin::NameOf(member),
                    found ? absl::StrCat(" (", response.address, ")") : "", ": ", member.state());
   if (member.non_voter()) text += ", no vote";
   if (member.over_stock()) text += ", over the stock transport";
-  const std::string role = admin::RoleText(member, cluster);
+  const std::string role = admin::RoleText(member);
   if (!role.empty()) absl::StrAppend(&text, ", ", role);
   if (member.behind().entries() > 0) {
     absl::StrAppend(&text, ", ", admin::Counted(member.behind().entries(), "entry"), " behind");
@@ -131,7 +107,7 @@ admin::NodeReports ReportsOf(uint64_t first, const Responses& responses) {
   for (const auto& [node, response] : responses) {
     if (!response.error.empty()) continue;
     admin::NodeReport own = admin::ReportOf(response.list);
-    own.set_admin_address(reports[node].admin_address());
+    own.set_admin_address(response.address);
     own.set_http_address(reports[node].http_address());
     own.set_uses_tls(reports[node].uses_tls());
     reports[node] = std::move(own);
@@ -157,57 +133,6 @@ bool Disagree(const Responses& responses) {
   return absl::c_any_of(processes, [](const auto& entry) { return entry.second.size() > 1; });
 }
 
-// Adds the problems in `response` that `cluster`, which is the view of the node `first`, lacks.
-void AddNews(uint64_t first, const NodeResponse& response, absl::Time now,
-             admin::Cluster* cluster) {
-  const admin::Node& node = response.list.node();
-  const auto add = [&](const std::string& text) {
-    cluster->add_findings(absl::StrCat("Node ", admin::NameOf(node), text));
-    cluster->set_healthy(false);
-  };
-  for (const admin::Problem& problem : admin::FindProblems(response.list, now)) {
-    // A node reports itself only for tls_optional. The rolling restarts that lead to TLS wait for a
-    // healthy cluster, so that is only a warning.
-    if (problem.about == admin::Problem::About::kStream && problem.node == node.node()) {
-      cluster->add_findings(absl::StrCat("Node ", admin::NameOf(node), ": ", problem.text, "."));
-    } else if (IsNews(node.node(), problem, *cluster)) {
-      absl::string_view text = problem.text;
-      const bool is_about_itself = absl::ConsumePrefix(&text, "this node ");
-      add(absl::StrCat(is_about_itself ? " " : ": ", text, "."));
-    }
-  }
-  for (const admin::Stream& stream : response.list.streams()) {
-    // The cluster has the drains of the first node.
-    if (node.node() == first || stream.drain().empty() || stream.not_member()) continue;
-    add(absl::StrCat(" has drained its stream to node ", admin::NameOf(stream),
-                     "; \"hawserctl --address=", response.address, " resume ",
-                     admin::ArgumentFor(stream), "\" ends this."));
-  }
-}
-
-// Adds one finding for each pair of nodes of which at least one has fallen back.
-void AddFallbacks(const Responses& responses, admin::Cluster* cluster) {
-  std::map<std::pair<uint64_t, uint64_t>, std::string> findings;
-  for (const auto& [node, response] : responses) {
-    for (const admin::Stream& stream : response.list.streams()) {
-      if (!stream.fallen_back() || stream.not_member()) continue;
-      const std::string own = admin::NameOf(response.list.node());
-      const std::string peer = admin::NameOf(stream);
-      const bool is_lower = node < stream.node();
-      // The node with the lower id comes first.
-      findings.emplace(
-          std::pair(std::min(node, stream.node()), std::max(node, stream.node())),
-          absl::StrCat(
-              "Nodes ", is_lower ? own : peer, " and ", is_lower ? peer : own,
-              " use gRPC instead of RDMA; ",
-              admin::IsCauseReported(stream) ? "" : absl::StrCat("node ", own, " reports: "),
-              stream.rdma_text(), "."));
-    }
-  }
-  for (const auto& [pair, finding] : findings) cluster->add_findings(finding);
-  if (!findings.empty()) cluster->set_healthy(false);
-}
-
 }  // namespace
 
 admin::Cluster JudgeCluster(uint64_t first, Responses responses, absl::Time now) {
@@ -221,12 +146,6 @@ admin::Cluster JudgeCluster(uint64_t first, Responses responses, absl::Time now)
   const admin::StreamList& list = responses.at(first).list;
   admin::Cluster cluster = admin::ClusterOf(list, ReportsOf(first, responses), now);
   if (source == 0) CheckForUnknownLeader(list, &cluster);
-  for (auto& [node, response] : responses) {
-    // What a node has concluded from old reports can be from before a change of members.
-    response.list.clear_cluster();
-    AddNews(first, response, now, &cluster);
-  }
-  AddFallbacks(responses, &cluster);
   return cluster;
 }
 
@@ -248,13 +167,16 @@ std::string ClusterText(const admin::Cluster& cluster, const Responses& response
   std::string text = absl::StrCat(cluster.summary(), "\n");
   for (int i = 1; i < cluster.findings_size(); ++i) {
     absl::StrAppend(&text, cluster.findings(i), "\n");
+    if (i > cluster.problems_size() || admin::SharesAdviceWithNext(cluster, i - 1)) continue;
+    const admin::Problem& problem = cluster.problems(i - 1);
+    absl::StrAppend(&text, "    ", problem.advice(), " Runbook: ", problem.runbook(), ".\n");
   }
   std::set<uint64_t> members;
   const NodeResponse not_asked;
   for (const admin::Member& member : cluster.members()) {
     members.insert(member.node());
     const auto response = responses.find(member.node());
-    text += MemberText(member, cluster, response == responses.end() ? not_asked : response->second);
+    text += MemberText(member, response == responses.end() ? not_asked : response->second);
   }
   if (cluster.voters() == 0) return text;
   for (const auto& [node, response] : responses) {

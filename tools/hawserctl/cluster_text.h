@@ -22,8 +22,7 @@ struct NodeResponse {
 using Responses = std::map<uint64_t, NodeResponse>;  // By node.
 
 // Returns the state of the cluster as the node `first`, which must have responded, sees it. Nodes
-// that do not know the members get those of another node. Adds the problems that only other members
-// have to the findings.
+// that do not know the members get those of another node.
 admin::Cluster JudgeCluster(uint64_t first, Responses responses, absl::Time now);
 
 // Returns true if the state and the lag of each voter are known, no voter lacks a link to another

@@ -91,7 +91,7 @@ TEST(ClusterTextTest, CertificateOfAMemberThatIsNoPeerIsChecked) {
   const admin::Cluster cluster = JudgeCluster(1, all, kNow);
   EXPECT_FALSE(cluster.healthy());
   ASSERT_EQ(cluster.findings_size(), 2);
-  EXPECT_TRUE(absl::StartsWith(cluster.findings(1), "Node n3: the certificate of this node"));
+  EXPECT_TRUE(absl::StartsWith(cluster.findings(1), "The certificate of node n3 expires"));
 }
 
 TEST(ClusterTextTest, AcceptedPlainTextIsShownAndDoesNotStopARollingRestart) {
@@ -209,7 +209,7 @@ TEST(ClusterTextTest, LeaderThatHasLostItsMajorityIsMarked) {
   const auto role = [&](const char* status) {
     leader->mutable_application()->set_text(status);
     const admin::Cluster cluster = JudgeCluster(1, all, kNow);
-    return admin::RoleText(cluster.members(0), cluster);
+    return admin::RoleText(cluster.members(0));
   };
   EXPECT_EQ(role("leader, term 4"), "leader, term 4");
   all[2] = {"", "it was not found", {}};
@@ -347,6 +347,7 @@ TEST(ClusterTextTest, EachPairThatHasFallenBackHasOneFinding) {
     responses[node].list.mutable_streams(index)->set_rdma_text(text);
   };
   fall_back(2, 1, "node 3 reports: no device");
+  responses[2].list.mutable_streams(1)->set_rdma_text_is_reported(true);
   fall_back(3, 1, "no device");
   fall_back(3, 0, "no device");
   const admin::Cluster cluster = JudgeCluster(1, responses, kNow);

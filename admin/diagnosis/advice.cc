@@ -1,0 +1,90 @@
+#include "admin/diagnosis/advice.h"
+
+#include <utility>
+
+namespace hawser::admin {
+namespace {
+
+constexpr std::pair<ProblemKind, Advice> kAdvice[] = {
+    {PROBLEM_DOWN,
+     {"HawserPeerDown",
+      "Restart its process if that has ended, and otherwise look up the reason in "
+      "troubleshooting.md."}},
+    {PROBLEM_SILENT,
+     {"HawserPeerDown",
+      "Check whether its process is paused, blocked or gone, or whether its machine or its network "
+      "has failed."}},
+    {PROBLEM_CUT,
+     {"HawserPeerDown", "Both nodes run, so check the network and the firewalls between them."}},
+    {PROBLEM_UNKNOWN_VOTER,
+     {"HawserVoterMissing",
+      "Check that it runs, and open the status page of the leader, which talks to every voter."}},
+    {PROBLEM_BEHIND,
+     {"HawserFollowerBehind",
+      "Check why its Raft confirms no entries of that group, and remove the replica from the group "
+      "if it was deleted."}},
+    {PROBLEM_SLOW_NETWORK,
+     {"HawserFollowerSlow", "Measure the path with \"hawserctl doctor NODE\" at the leader."}},
+    {PROBLEM_SLOW_HANDLER,
+     {"HawserFollowerSlow", "Find its busy or paused thread with \"top -H\" on its machine."}},
+    {PROBLEM_SLOW_DISK,
+     {"HawserFollowerSlow", "Check its disk with \"iostat -x 1\" on its machine."}},
+    {PROBLEM_REJECTS_APPENDS,
+     {"HawserFollowerSlow",
+      "If this lasts, read the log of its Raft, and check its disk for errors and free space."}},
+    {PROBLEM_PACKET_LOSS,
+     {"HawserPacketLoss",
+      "Look for errors and drops with \"ip -s link\" on both machines, and along the path with "
+      "\"mtr\"."}},
+    {PROBLEM_SLOW_LEADER,
+     {"HawserLeaderSlow", "Transfer the leadership, and check its disk with \"iostat -x 1\"."}},
+    {PROBLEM_DRAINED,
+     {"HawserDrainForgotten",
+      "If its maintenance is over, end the drain with \"hawserctl resume\" at the node that has "
+      "begun it."}},
+    {PROBLEM_STALLED,
+     {"HawserPeerStalled",
+      "Check whether the peer's application blocks its event loop, or the path to it drops large "
+      "packets."}},
+    {PROBLEM_TOO_LARGE,
+     {"HawserMessageTooLarge", "Raise the limit on the node that has it, and restart that node."}},
+    {PROBLEM_GRPC_LOST,
+     {"HawserGrpcLost", "Check the proxies, firewalls and certificates on the TCP path to it."}},
+    {PROBLEM_RDMA_LOST,
+     {"HawserRdmaLost",
+      "Messages continue on gRPC; repair the card, the path or the setting that the cause names, "
+      "and RDMA returns by itself."}},
+    {PROBLEM_ALARM,
+     {"HawserAlarm",
+      "Remove the cause that the alarm names, and then clear the alarm in the Raft."}},
+    {PROBLEM_CERTIFICATE,
+     {"HawserCertificateExpires",
+      "Replace its certificate, or the CA that its log names, which needs no restart."}},
+    {PROBLEM_PLAIN_TEXT,
+     {"A node accepts plain text",
+      "When all members have TLS, restart them one at a time without that option."}},
+    {PROBLEM_BLOCKED,
+     {"The event loop is blocked",
+      "Find the handler that does not return in a stack trace of the process, and then restart "
+      "it."}},
+};
+
+}  // namespace
+
+Advice AdviceFor(ProblemKind kind) {
+  for (const auto& [each, advice] : kAdvice) {
+    if (each == kind) return advice;
+  }
+  return {"Runbook", "Open the status page of that node, which has a later version."};
+}
+
+bool SharesAdviceWithNext(const Cluster& cluster, int index) {
+  return index + 1 < cluster.problems_size() &&
+         cluster.problems(index + 1).kind() == cluster.problems(index).kind();
+}
+
+bool IsWarning(ProblemKind kind) {
+  return kind == PROBLEM_RDMA_LOST || kind == PROBLEM_PLAIN_TEXT || kind == PROBLEM_UNKNOWN_VOTER;
+}
+
+}  // namespace hawser::admin
