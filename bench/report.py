@@ -52,14 +52,23 @@ def contestant(workload):
                                             if workload.get(mark))
 
 
-def link_of(workload: dict) -> str:
-    """Returns what carries the messages of a contestant."""
+def rdma_security(workload: dict, tls: bool) -> str:
+    """Returns the value of the option rdma_security that applies to a workload."""
+    options = dict(option.partition("=")[::2] for option in workload.get("options", ()))
+    return options.get("rdma_security", "aead" if tls else "trust_fabric")
+
+
+def link_of(workload: dict, tls: bool) -> str:
+    """Returns what carries and protects the messages of a contestant."""
     name = workload["contestant"]
     if name.startswith("hawser_rdma"):
-        return "Hawser over emulated RDMA" if workload.get("emulated") else "Hawser over RDMA"
+        protection = {"aead": " with encryption", "mac": " with MACs"}
+        return (("Hawser over emulated RDMA" if workload.get("emulated") else "Hawser over RDMA")
+                + protection.get(rdma_security(workload, tls), ""))
     if name.startswith("hawser"):
-        return "Hawser over gRPC"
-    return "plain gRPC" if name.startswith("grpc") else "plain TCP"
+        return "Hawser over gRPC with TLS" if tls else "Hawser over gRPC"
+    protocol = "gRPC" if name.startswith("grpc") else "TCP"
+    return f"{protocol} with TLS" if tls else f"plain {protocol}"
 
 
 # --- Tables ---
@@ -71,7 +80,7 @@ def summary_table(results: dict) -> tuple[list[str], list[list[str]]]:
     for name, cases in workloads(results):
         fastest: dict[str, dict] = {}
         for case in sorted(cases, key=lambda case: case["median"]["p50_us"]):
-            fastest.setdefault(link_of(case["workload"]), case)
+            fastest.setdefault(link_of(case["workload"], results["tls"]), case)
         for link, case in fastest.items():
             median = case["median"]
             rows.append([name, link, case["workload"]["contestant"], short(median["p50_us"]),
@@ -79,7 +88,7 @@ def summary_table(results: dict) -> tuple[list[str], list[list[str]]]:
     return ["workload", "link", "fastest contestant", "p50 µs", "p99", "entries/s"], rows
 
 
-def latency_table(cases, reference):
+def latency_table(cases, reference, tls):
     """Returns the columns and rows of latencies and rates."""
     columns = ["contestant", "p50 µs", "min–max", "p90", "p99", "p99.9", "max", "entries/s",
                "drops", f"p50 ÷ {reference}", "link"]
@@ -92,7 +101,7 @@ def latency_table(cases, reference):
             f"{short(low['p50_us'])}–{short(high['p50_us'])}", short(median["p90_us"]),
             short(median["p99_us"]), short(median["p999_us"]), short(high["max_us"]),
             f"{median['entries_per_second']:.0f}", f"{high['drops']:.0f}",
-            case.get("p50_verdict") or "–", link_of(case["workload"])])
+            case.get("p50_verdict") or "–", link_of(case["workload"], tls)])
     return columns, rows
 
 
@@ -201,7 +210,7 @@ def markdown(results):
                           *(f"**{markdown_text(text)}**" for text in warnings(results))])]
     for name, cases in workloads(results):
         lines += ["", f"**{markdown_text(name)}**", "",
-                  *markdown_table(*latency_table(cases, results["reference"])), "",
+                  *markdown_table(*latency_table(cases, results["reference"], results["tls"])), "",
                   "Costs per entry:", "",
                   *markdown_table(*cost_table(cases, results["measurements"]))]
     return "\n".join(lines)
@@ -321,7 +330,7 @@ def html_page(all_results):
         found = distributions(results)
         for name, cases in workloads(results):
             page += (f"<h2>{html.escape(name)}</h2>" + distribution_plot(found[name])
-                     + html_table(*latency_table(cases, results["reference"]))
+                     + html_table(*latency_table(cases, results["reference"], results["tls"]))
                      + "<p class=quiet>Costs per entry:</p>"
                      + html_table(*cost_table(cases, results["measurements"])))
     return ("<!DOCTYPE html><html lang=en><head><meta charset=utf-8>"

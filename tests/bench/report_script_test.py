@@ -25,6 +25,7 @@ def results_with(foreign_cores: float = 0.1, workload: dict[str, Any] | None = N
     metrics = ones(foreign_cores=foreign_cores)
     return ones(**{
         "version": "7.8.9", "commit": "unknown", "optimized": True, "hosts": [], "goal": ones(),
+        "tls": False,
         "summary": [{"workload": workload, "median": metrics, "min": metrics, "max": metrics}],
         "measurements": [ones(workload=workload, usage=[ones(), ones()], latencies=[ones()])],
         **fields})
@@ -58,6 +59,22 @@ class ReportScriptTest(unittest.TestCase):
         for name, link in (("hawser", "Hawser over gRPC"), ("hawser_rdma_shared", "over RDMA"),
                            ("grpc_batch", "plain gRPC"), ("etcd", "plain TCP")):
             self.check(results_with(workload={"contestant": name}), link)
+
+    def test_run_with_tls_has_no_plain_link(self) -> None:
+        for name, link in (("hawser", "Hawser over gRPC with TLS"), ("tcp", "TCP with TLS"),
+                           ("hawser_rdma", "RDMA with encryption"),
+                           ("grpc_batch", "gRPC with TLS")):
+            with self.subTest(name):
+                results = results_with(workload={"contestant": name}, tls=True)
+                self.check(results, link)
+                self.check(results, "plain", is_expected=False)
+                self.check(results_with(workload={"contestant": name}), link, is_expected=False)
+
+    def test_option_rdma_security_decides_the_name_of_an_rdma_link(self) -> None:
+        for value, tls, is_encrypted in (("trust_fabric", True, False), ("mac", True, False),
+                                         ("aead", False, True)):
+            workload = {"contestant": "hawser_rdma", "options": [f"rdma_security={value}"]}
+            self.check(results_with(workload=workload, tls=tls), "encryption", is_encrypted)
 
     def test_page_begins_with_the_fastest_contestant_of_each_link(self) -> None:
         results = results_with()
