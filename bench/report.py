@@ -20,7 +20,7 @@ from collections import Counter, defaultdict
 from typing import Any
 
 sys.dont_write_bytecode = True  # An installation must not get files that its list lacks.
-from plots import Plot, by_rate, short  # noqa: E402
+from plots import NARROW, WIDE, Plot, by_rate, short  # noqa: E402
 
 PERCENTILES = [0, 25, 50, 75, 90, 95, 99, 99.5, 99.9, 99.95, 99.99]
 NOISY_FOREIGN_CORES = 0.2  # As in bench/report/report.cc.
@@ -74,6 +74,13 @@ def link_of(workload: dict, tls: bool) -> str:
 # --- Tables ---
 
 
+def without_empty_columns(columns: list[str],
+                          rows: list[list[str]]) -> tuple[list[str], list[list[str]]]:
+    """Returns a table without the columns that have only dashes."""
+    kept = [i for i in range(len(columns)) if any(row[i] != "–" for row in rows)]
+    return [columns[i] for i in kept], [[row[i] for i in kept] for row in rows]
+
+
 def summary_table(results: dict) -> tuple[list[str], list[list[str]]]:
     """Returns the columns and rows of the contestant with the lowest median on each link."""
     rows = []
@@ -102,7 +109,7 @@ def latency_table(cases, reference, tls):
             short(median["p99_us"]), short(median["p999_us"]), short(high["max_us"]),
             f"{median['entries_per_second']:.0f}", f"{high['drops']:.0f}",
             case.get("p50_verdict") or "–", link_of(case["workload"], tls)])
-    return columns, rows
+    return without_empty_columns(columns, rows)
 
 
 def cost_table(cases, measurements):
@@ -126,7 +133,7 @@ def cost_table(cases, measurements):
             "–" if calls is None else short(calls),
             median(lambda m: m["usage"][0]["peak_memory_mib"]),
             median(lambda m: max(u["peak_memory_mib"] for u in m["usage"][1:]))])
-    return columns, rows
+    return without_empty_columns(columns, rows)
 
 
 def workloads(results):
@@ -188,10 +195,11 @@ def header(results):
         f"{'each message' if every == 1 else f'every {every} messages'}. Followers "
         f"{stored[workload['storage']]}. {length} per measurement, medians of "
         f"{results['rounds']} rounds. Bytes are counted by {results['counted_traffic']}.",
-        "A ratio is not resolved if its range includes 1, or if there were too few rounds.",
-        *(f"Not run: {why}" for why in results.get("not_run", ())),
     ]
-    return lines
+    if any(case.get("p50_verdict") for case in results["summary"]):
+        lines.append(
+            "A ratio is not resolved if its range includes 1, or if there were too few rounds.")
+    return lines + [f"Not run: {why}" for why in results.get("not_run", ())]
 
 
 def markdown_text(text: str) -> str:
@@ -207,7 +215,8 @@ def markdown_table(columns, rows):
 
 def markdown(results):
     lines = ["\n\n".join([*map(markdown_text, header(results)),
-                          *(f"**{markdown_text(text)}**" for text in warnings(results))])]
+                          *(f"**{markdown_text(text)}**" for text in warnings(results)),
+                          *map(markdown_text, results.get("overview_verdict", ()))])]
     for name, cases in workloads(results):
         lines += ["", f"**{markdown_text(name)}**", "",
                   *markdown_table(*latency_table(cases, results["reference"], results["tls"])), "",
@@ -271,17 +280,17 @@ def write_hgrm(all_results, directory):
 # --- Plots and the HTML page ---
 
 
-def distribution_plot(contestants):
+def distribution_plot(contestants, width):
     """Plots the latency over the percentile, with more room for the high ones."""
     step = 1 / (len(PERCENTILES) - 1)
     curves = {name: [(i * step, percentile_us(buckets, percent))
                      for i, percent in enumerate(PERCENTILES)]
               for name, buckets in contestants.items()}
     ticks = [(i * step, f"p{percent:g}") for i, percent in enumerate(PERCENTILES)]
-    return str(Plot("Latency by percentile", curves, ticks))
+    return str(Plot("Latency by percentile", curves, ticks, width=width))
 
 
-def rate_plots(results):
+def rate_plots(results, width=WIDE):
     """Returns a plot of p99 by rate for each entry size that was measured at several rates."""
     grouped = defaultdict(lambda: defaultdict(list))
     for case in results["summary"]:
@@ -289,7 +298,8 @@ def rate_plots(results):
         if workload["rate"] and "overview" not in workload:
             grouped[sizes(workload)][contestant(workload)].append(
                 (workload["rate"], case["median"]["p99_us"]))
-    return [str(by_rate(f"Time until a majority has an entry of {entry_size} (p99)", curves))
+    return [str(by_rate(f"Time until a majority has an entry of {entry_size} (p99)", curves,
+                        width))
             for entry_size, curves in grouped.items()
             if len({rate for curve in curves.values() for rate, _ in curve}) > 1]
 
@@ -303,33 +313,64 @@ STYLE = """
 body { background: var(--page); color: var(--text); font: 14px/1.5 system-ui, sans-serif;
   font-variant-numeric: tabular-nums; margin: 32px auto; max-width: 1000px; padding: 0 16px; }
 h1 { font-size: 22px; } h2 { font-size: 17px; margin-top: 40px; }
-.quiet { color: var(--quiet); overflow-wrap: anywhere; }
-table { border-collapse: collapse; display: block; margin: 16px 0; overflow-x: auto; }
-th, td { border-bottom: 1px solid var(--line); padding: 4px 14px 4px 0; text-align: right;
-  white-space: nowrap; }
-th:first-child, td:first-child { text-align: left; }
-svg { height: auto; max-width: 100%; }
+p { overflow-wrap: anywhere; } .quiet { color: var(--quiet); }
+table { border-collapse: collapse; margin: 16px 0; }
+th, td { border-bottom: 1px solid var(--line); padding: 4px 14px 4px 0; text-align: right; }
+td { white-space: nowrap; }
+th:last-child, td:last-child { padding-right: 0; }
+.words { text-align: left; white-space: normal; }
+svg { display: block; height: auto; max-width: 100%; }
+.narrow { display: none; max-width: 480px; }
+/* On a narrow screen, each row is a block whose cells show the names of their columns. */
+@media screen and (max-width: 959px) {
+  .wide, thead { display: none; }
+  .narrow, table, tbody { display: block; }
+  tr { border-top: 1px solid var(--line); display: grid; gap: 4px 12px; padding: 8px 0;
+    grid-template-columns: repeat(auto-fill, minmax(min(104px, 28%), 1fr)); }
+  td { align-self: end; border: 0; overflow-wrap: anywhere; padding: 0; text-align: left;
+    white-space: normal; }
+  td.words { grid-column: span 3; }
+  td:first-child { font-weight: 600; grid-column: 1 / -1; }
+  td + td::before { color: var(--quiet); content: attr(data-column); display: block;
+    font-size: 12px; }
+}
 """
 
 
 def html_table(columns, rows):
-    head = "".join(f"<th>{html.escape(column)}</th>" for column in columns)
-    body = "".join("<tr>" + "".join(f"<td>{html.escape(cell)}</td>" for cell in row) + "</tr>"
+    # Only columns with words can wrap, so that a number stays on one line.
+    kinds = [" class=words" if any(re.search("[A-Za-z(]", row[i]) for row in rows) else ""
+             for i in range(len(columns))]
+    names = [html.escape(column) for column in columns]
+    head = "".join(f"<th{kind}>{name}</th>" for kind, name in zip(kinds, names))
+    body = "".join("<tr>" + "".join(f'<td{kind} data-column="{name}">{html.escape(cell)}</td>'
+                                    for kind, name, cell in zip(kinds, names, row)) + "</tr>"
                    for row in rows)
-    return f"<table><tr>{head}</tr>{body}</table>"
+    return f"<table><thead><tr>{head}</tr></thead><tbody>{body}</tbody></table>"
+
+
+def html_plot(wide: str, narrow: str) -> str:
+    """Returns both forms of a plot. The style shows the one that fits the screen."""
+    return f"<div class=wide>{wide}</div><div class=narrow>{narrow}</div>"
 
 
 def html_page(all_results):
     page = ""
     for results in all_results:
-        page += "<h2>Summary</h2>" + html_table(*summary_table(results))
+        page += "<h2>Summary</h2>"
+        page += "".join(f"<p>{html.escape(text)}</p>"
+                        for text in results.get("overview_verdict", ()))
+        if results["summary"]:
+            page += html_table(*summary_table(results))
         page += "".join(f"<p><strong>{html.escape(text)}</strong></p>"
                         for text in warnings(results))
         page += "".join(f"<p class=quiet>{html.escape(text)}</p>" for text in header(results))
-        page += "".join(rate_plots(results))
+        page += "".join(map(html_plot, rate_plots(results, WIDE), rate_plots(results, NARROW)))
         found = distributions(results)
         for name, cases in workloads(results):
-            page += (f"<h2>{html.escape(name)}</h2>" + distribution_plot(found[name])
+            page += (f"<h2>{html.escape(name)}</h2>"
+                     + html_plot(distribution_plot(found[name], WIDE),
+                                 distribution_plot(found[name], NARROW))
                      + html_table(*latency_table(cases, results["reference"], results["tls"]))
                      + "<p class=quiet>Costs per entry:</p>"
                      + html_table(*cost_table(cases, results["measurements"])))

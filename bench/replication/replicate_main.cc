@@ -450,6 +450,9 @@ int Replicate(const std::vector<std::string>& command) {
   absl::Status status = MeasureAll(*parts, &run);
   status.Update(AddSummaries(&run));
   run.set_error(std::string(status.message()));
+  if (overview) {
+    for (const std::string& sentence : OverviewVerdict(run)) run.add_overview_verdict(sentence);
+  }
   if (!run.summary().empty() || !run.left_out().empty()) {
     std::fputs((overview ? FormatOverview(run) : FormatTables(run)).c_str(), stdout);
     if (run.summary().empty() && json.HasEarlierResult()) return PrintError(status.message());

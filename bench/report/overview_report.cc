@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
 #include "bench/report/report.h"
@@ -179,6 +180,12 @@ std::string FormatOverview(const Results& run) {
       "\nIn Hawser's source tree:\n"
       "All transports, including gRPC streams and C-Raft's: tools/benchmark --full\n"
       "RDMA on an emulated card: tools/benchmark --card; on your cards: --check=OWN,OTHER\n");
+}
+
+std::vector<std::string> OverviewVerdict(const Results& run) {
+  // An indented line continues a sentence.
+  return absl::StrSplit(absl::StrReplaceAll(WhoWon(run, RowsOf(run)), {{"\n  ", " "}}), '\n',
+                        absl::SkipEmpty());
 }
 
 }  // namespace hawser::bench

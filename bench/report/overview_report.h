@@ -4,6 +4,7 @@
 // Formats the results of --overview for a reader who does not know the benchmark.
 
 #include <string>
+#include <vector>
 
 #include "bench/replicate.pb.h"
 
@@ -16,6 +17,9 @@ namespace hawser::bench {
 // A difference is a tie if it is below 3 %, or if the winner was ahead in so few rounds that equal
 // contestants would show this with a probability of more than 5 % (a two-sided sign test).
 std::string FormatOverview(const Results& run);
+
+// Returns the sentences of FormatOverview() that state who won, without line breaks.
+std::vector<std::string> OverviewVerdict(const Results& run);
 
 }  // namespace hawser::bench
 

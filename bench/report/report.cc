@@ -36,15 +36,32 @@ std::string GoalText(const PhaseGoal& goal) {
   return absl::StrFormat("%g s", goal.seconds());
 }
 
-std::vector<std::string> Columns(bool has_system_calls) {
-  std::vector<std::string> columns = {"contestant", "p50 us", "min-max",   "p90",     "p99",
-                                      "p99.9",      "max",    "entries/s", "CPU s/M", "B/entry"};
-  if (has_system_calls) columns.push_back("calls");
-  columns.insert(columns.end(), {"drops", "p50 rel"});
+bool HasRatios(const Results& run) {
+  return std::any_of(run.summary().begin(), run.summary().end(),
+                     [](const Summary& each) { return !each.p50_verdict().empty(); });
+}
+
+// True if the bytes of a contestant were counted. Those on the emulated card are not.
+bool HasBytes(const Results& run) {
+  return std::any_of(run.summary().begin(), run.summary().end(),
+                     [](const Summary& each) { return !each.workload().emulated(); });
+}
+
+bool HasSystemCalls(const Results& run) {
+  return run.summary(0).median().has_system_calls_per_entry();
+}
+
+std::vector<std::string> Columns(const Results& run) {
+  std::vector<std::string> columns = {"contestant", "p50 us", "min-max",   "p90",    "p99",
+                                      "p99.9",      "max",    "entries/s", "CPU s/M"};
+  if (HasBytes(run)) columns.push_back("B/entry");
+  if (HasSystemCalls(run)) columns.push_back("calls");
+  columns.push_back("drops");
+  if (HasRatios(run)) columns.push_back("p50 rel");
   return columns;
 }
 
-std::vector<std::string> Row(const Summary& summary, bool has_system_calls) {
+std::vector<std::string> Row(const Summary& summary, const Results& run) {
   const Metrics& median = summary.median();
   std::vector<std::string> row = {
       absl::StrCat(
@@ -57,11 +74,14 @@ std::vector<std::string> Row(const Summary& summary, bool has_system_calls) {
       Short(median.p999_us()),
       Short(summary.max().max_us()),
       absl::StrFormat("%.0f", median.entries_per_second()),
-      Short(median.cpu_seconds_per_million_entries()),
-      summary.workload().emulated() ? "-" : absl::StrFormat("%.0f", median.bytes_per_entry())};
-  if (has_system_calls) row.push_back(Short(median.system_calls_per_entry()));
+      Short(median.cpu_seconds_per_million_entries())};
+  if (HasBytes(run)) {
+    row.push_back(
+        summary.workload().emulated() ? "-" : absl::StrFormat("%.0f", median.bytes_per_entry()));
+  }
+  if (HasSystemCalls(run)) row.push_back(Short(median.system_calls_per_entry()));
   row.push_back(absl::StrFormat("%.0f", summary.max().drops()));
-  row.push_back(summary.p50_verdict().empty() ? "-" : summary.p50_verdict());
+  if (HasRatios(run)) row.push_back(summary.p50_verdict().empty() ? "-" : summary.p50_verdict());
   return row;
 }
 
@@ -79,15 +99,24 @@ std::string Legend(const Results& run) {
   std::string legend = absl::StrFormat(
       "\nMedians of %d rounds; max is the largest value of all rounds.\n"
       "Latency: time from %s until a majority has the entry.\n"
-      "CPU s/M: CPU seconds of leader and followers per million entries.\n"
-      "B/entry: bytes per entry in both directions with headers, for %s, counted by %s.\n"
-      "p50 rel: p50 divided by that of %s in the same round, and its range. It is not resolved\n"
-      "if the range includes 1, or with fewer than %d rounds.\n",
-      run.rounds(), workload.rate() > 0 ? "when the entry was due" : "the append at the leader",
-      workload.followers() == 1 ? "1 follower"
-                                : absl::StrCat("all ", workload.followers(), " followers"),
-      run.counted_traffic(), run.reference(), kRatioRoundsMin);
-  if (run.summary(0).median().has_system_calls_per_entry()) {
+      "CPU s/M: CPU seconds of leader and followers per million entries.\n",
+      run.rounds(), workload.rate() > 0 ? "when the entry was due" : "the append at the leader");
+  if (HasBytes(run)) {
+    absl::StrAppendFormat(
+        &legend,
+        "B/entry: bytes per entry in both directions with headers, for %s, counted by %s.\n",
+        workload.followers() == 1 ? "1 follower"
+                                  : absl::StrCat("all ", workload.followers(), " followers"),
+        run.counted_traffic());
+  }
+  if (HasRatios(run)) {
+    absl::StrAppendFormat(
+        &legend,
+        "p50 rel: p50 divided by that of %s in the same round, and its range. It is not resolved\n"
+        "if the range includes 1, or with fewer than %d rounds.\n",
+        run.reference(), kRatioRoundsMin);
+  }
+  if (HasSystemCalls(run)) {
     legend += "calls: system calls per entry. Counting them makes each of them slower.\n";
   }
   if (std::any_of(run.summary().begin(), run.summary().end(),
@@ -174,13 +203,12 @@ std::string FormatProgress(const Measurement& measurement, const Results& run, s
 std::string FormatTables(const Results& run) {
   if (run.summary().empty()) return FormatWarnings(run);
   std::string text;
-  const bool has_system_calls = run.summary(0).median().has_system_calls_per_entry();
   for (int i = 0; i < run.summary_size();) {
     const std::string name = WorkloadName(run.summary(i).workload());
-    Table table(Columns(has_system_calls));
+    Table table(Columns(run));
     std::string limits;
     for (; i < run.summary_size() && WorkloadName(run.summary(i).workload()) == name; ++i) {
-      table.Add(Row(run.summary(i), has_system_calls));
+      table.Add(Row(run.summary(i), run));
       if (run.summary(i).limited_by().empty()) continue;
       absl::StrAppend(&limits, limits.empty() ? "\n" : "", LimitsLine(run.summary(i)));
     }

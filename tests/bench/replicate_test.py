@@ -1,5 +1,6 @@
 """Runs bench/replicate briefly with all contestants and checks its table and its JSON."""
 
+import html
 import json
 import os
 import pathlib
@@ -228,12 +229,22 @@ class ReplicateTest(unittest.TestCase):
         self.assertEqual(len(rows), 4, "two tables for each of two depths")
         self.check_report(path, cases=2 * len(contestants))
 
+    def test_reports_of_the_overview_have_the_printed_verdict(self) -> None:
+        done, results, path = self.run_to_json("--overview", "--rounds=5", "--seconds=0.01")
+        verdict = results["overview_verdict"]
+        self.assertRegex(verdict[0], "^With one entry in flight, Hawser .* TCP.* and .* formats")
+        self.assertRegex(verdict[-3], r"^Against plain TCP, Hawser won \d and lost \d")
+        page = subprocess.check_output([REPORT, "--html=/dev/stdout", path], text=True)
+        for sentence in verdict:
+            self.assertIn(sentence, " ".join(done.stdout.split()))
+            self.assertIn(sentence, html.unescape(page))
+
     def check_report(self, path, cases):
         subprocess.run([sys.executable, REPORT, f"--html={path}.html", f"--hgrm={path}.hgrm", path],
                        check=True)
         with open(path + ".html", encoding="utf-8") as file:
             page = file.read()
-        self.assertEqual(page.count("<polyline"), cases)
+        self.assertEqual(page.count("<polyline"), 2 * cases, "a wide and a narrow plot")
         for source in ("src=", "href=", "url("):
             self.assertNotIn(source, page, "the page must not need other files")
         distributions = os.listdir(path + ".hgrm")

@@ -4,14 +4,18 @@
 import collections
 import json
 import os
+import re
 import sys
 import tempfile
 import unittest
 from typing import Any
+from xml.etree import ElementTree
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.realpath(__file__)), "../../bench"))
+sys.path.insert(0, os.path.dirname(os.path.realpath(__file__)))
 import report  # noqa: E402
+from stored_run import stored_run  # noqa: E402
 
 
 def results_with(foreign_cores: float = 0.1, workload: dict[str, Any] | None = None,
@@ -76,6 +80,47 @@ class ReportScriptTest(unittest.TestCase):
             workload = {"contestant": "hawser_rdma", "options": [f"rdma_security={value}"]}
             self.check(results_with(workload=workload, tls=tls), "encryption", is_encrypted)
 
+    def test_column_without_a_value_is_omitted(self) -> None:
+        results = results_with(workload={"emulated": True})
+        for words in ("÷", "A ratio is", "bytes", "system calls"):
+            self.check(results, words, is_expected=False)
+        results = results_with()
+        results["summary"][0]["p50_verdict"] = "not resolved"
+        results["summary"][0]["median"]["system_calls_per_entry"] = 2
+        for words in ("÷", "A ratio is", "bytes", "system calls"):
+            self.check(results, words)
+
+    def test_report_of_the_overview_has_its_verdict(self) -> None:
+        verdict = "Against plain TCP, Hawser won 2 and lost 3 of 5 workloads."
+        self.check(results_with(overview_verdict=[verdict]), verdict)
+
+    def test_links_can_wrap_and_each_cell_names_its_column(self) -> None:
+        page = report.html_page([stored_run(["hawser", "tcp"])])
+        self.assertIn('<td class=words data-column="link">TCP with TLS</td>', page)
+        self.assertIn('<td data-column="entries/s">1234567</td>', page)
+
+    def test_texts_of_plots_fit_a_desktop_and_a_phone_without_overlaps(self) -> None:
+        names = [f"hawser_rdma_shared{number}" for number in range(20)]
+        rates = [digit * 10 ** power for power in range(3, 7) for digit in (1, 2, 5)]
+        widths = set()
+        for svg in re.findall("<svg.*?</svg>", report.html_page([stored_run(names, rates)]), re.S):
+            plot = ElementTree.fromstring(svg)
+            width, height = map(int, plot.attrib["viewBox"].split()[2:])
+            widths.add(width)
+            boxes: list[tuple[float, float, float]] = []
+            for text in filter(lambda each: each.text, plot.findall("{*}text")):
+                length = 7 * len(text.text or "")
+                shift = {"start": 0, "middle": 0.5, "end": 1}[text.get("text-anchor", "start")]
+                x, y = float(text.get("x", 0)) - shift * length, float(text.attrib["y"])
+                self.assertTrue(0 <= x <= width - length and y <= height, text.text)
+                self.assertFalse(any(x < right and left < x + length and abs(y - line) < 12
+                                     for left, right, line in boxes), text.text)
+                boxes.append((x, x + length, y))
+            lines = {(each.get("stroke"), each.get("stroke-dasharray"))
+                     for each in plot.findall("{*}polyline")}
+            self.assertEqual(len(lines), len(names))
+        self.assertEqual(widths, {360, 900})
+
     def test_page_begins_with_the_fastest_contestant_of_each_link(self) -> None:
         results = results_with()
         results["summary"] = []
@@ -95,7 +140,8 @@ class ReportScriptTest(unittest.TestCase):
         marked = "<zz>[a](b)|"
         host = collections.defaultdict(lambda: marked)
         results = results_with(workload={"overview": {"name": marked}, "contestant": marked},
-                               hosts=[host], command=f"`{marked}", error=marked, reference=marked)
+                               hosts=[host], command=f"`{marked}", error=marked, reference=marked,
+                               overview_verdict=[marked])
         self.assertNotIn("<zz>", report.html_page([results]))
         markdown = report.markdown(results)
         self.assertIn(r"\<zz>\[a](b)\|", markdown)

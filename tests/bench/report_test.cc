@@ -85,6 +85,14 @@ TEST(ReportTest, TableHasARowForEachContestant) {
   EXPECT_THAT(table, Not(HasSubstr("Other programs used")));
 }
 
+TEST(ReportTest, ColumnWithoutAValueIsOmitted) {
+  Measurement measurement = Measured("hawser_rdma", 1, 10);
+  EXPECT_THAT(FormatTables(RunOf({measurement})), Not(HasSubstr("p50 rel")));
+  EXPECT_THAT(FormatTables(RunOf({measurement})), HasSubstr("| B/entry | drops |\n"));
+  measurement.mutable_workload()->set_emulated(true);
+  EXPECT_THAT(FormatTables(RunOf({measurement})), Not(HasSubstr("B/entry")));
+}
+
 TEST(ReportTest, RatioHasAFactorOnlyIfItsRangeExcludesOne) {
   std::vector<Measurement> measurements;
   for (int round = 1; round <= 9; ++round) {
