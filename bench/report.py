@@ -17,13 +17,16 @@ import re
 import statistics
 import sys
 from collections import Counter, defaultdict
-from typing import Any
+from typing import Any, Iterator, NoReturn
 
 sys.dont_write_bytecode = True  # An installation must not get files that its list lacks.
 from plots import NARROW, WIDE, Plot, by_rate, short  # noqa: E402
 
 PERCENTILES = [0, 25, 50, 75, 90, 95, 99, 99.5, 99.9, 99.95, 99.99]
 NOISY_FOREIGN_CORES = 0.2  # As in bench/report/report.cc.
+STORED = {"NOT_STORED": "do not store entries", "COPIED": "copy each entry",
+          "WRITTEN": "write each entry to a file",
+          "SYNCED": "write each entry to a file and call fdatasync before they respond"}
 
 
 def size(entry_bytes):
@@ -123,11 +126,14 @@ def cost_table(cases, measurements):
         def median(value, rounds=rounds):
             return short(statistics.median(value(m) for m in rounds))
 
+        def cpu_us(usage: list[dict], measurement: dict) -> float:
+            return sum(u["cpu_seconds"] for u in usage) / max(1, measurement["appended"]) * 1e6
+
         calls = case["median"].get("system_calls_per_entry")
         rows.append([
             contestant(case["workload"]),
-            median(lambda m: m["usage"][0]["cpu_seconds"] / m["appended"] * 1e6),
-            median(lambda m: sum(u["cpu_seconds"] for u in m["usage"][1:]) / m["appended"] * 1e6),
+            median(lambda m: cpu_us(m["usage"][:1], m)),
+            median(lambda m: cpu_us(m["usage"][1:], m)),
             "–" if case["workload"].get("emulated") else short(case["median"]["bytes_per_entry"]),
             short(case["median"]["context_switches_per_entry"]),
             "–" if calls is None else short(calls),
@@ -179,9 +185,6 @@ def header(results):
     goal, every = results["goal"], workload["ack_every"]
     length = f"{goal['entries']} entries" if goal["entries"] else f"{goal['seconds']:g} s"
     entries, followers = workload["entries_per_message"], workload["followers"]
-    stored = {"NOT_STORED": "do not store entries", "COPIED": "copy each entry",
-              "WRITTEN": "write each entry to a file",
-              "SYNCED": "write each entry to a file and call fdatasync before they respond"}
     lines = [f"Machine: {host['cpu_model']}, {host['cores']} cores, {host['memory']}, "
              f"{host['os']}, kernel {host['kernel']}. Build: {host['build']}, "
              f"{host['compiler']}." for host in results["hosts"]]
@@ -193,7 +196,7 @@ def header(results):
         f"A leader and {followers} {'follower' if followers == 1 else 'followers'}, "
         f"{layout}, a response to "
         f"{'each message' if every == 1 else f'every {every} messages'}. Followers "
-        f"{stored[workload['storage']]}. {length} per measurement, medians of "
+        f"{STORED[workload['storage']]}. {length} per measurement, medians of "
         f"{results['rounds']} rounds. Bytes are counted by {results['counted_traffic']}.",
     ]
     if any(case.get("p50_verdict") for case in results["summary"]):
@@ -236,7 +239,9 @@ def distributions(results):
         buckets = merged[name_of(workload)][contestant(workload)]
         for bucket in measurement["latencies"]:
             buckets[bucket["up_to_us"]] += bucket["count"]
-    return {workload: {name: sorted(buckets.items()) for name, buckets in contestants.items()}
+    # A short measurement can end before its first commit.
+    return {workload: {name: sorted(buckets.items()) for name, buckets in contestants.items()
+                       if any(buckets.values())}
             for workload, contestants in merged.items()}
 
 
@@ -268,7 +273,12 @@ def hgrm(buckets):
 
 
 def write_hgrm(all_results, directory):
-    os.makedirs(directory, exist_ok=True)
+    if not any(any(distributions(results).values()) for results in all_results):
+        fail("--hgrm needs a result with latencies")
+    try:
+        os.makedirs(directory, exist_ok=True)
+    except OSError as error:
+        fail(f"cannot create the directory {directory}: {error.strerror}")
     for number, results in enumerate(all_results, 1):
         for workload, contestants in distributions(results).items():
             title = workload.replace(", ", "-").replace(" ", "").replace("/", "-per-")
@@ -380,6 +390,78 @@ def html_page(all_results):
             "</html>\n")
 
 
+# --- Files ---
+
+# The fields of bench/replicate.proto that the reports read, with their types. A list has the type
+# of its elements. A field whose name ends with "?" can be missing.
+WORKLOAD = {
+    "contestant": str, "storage": str, "emulated?": bool, "spin?": bool, "options?": [str],
+    "overview?": {"name": str},
+    **dict.fromkeys(("followers", "entry_bytes", "max_entry_bytes", "depth", "rate",
+                     "entries_per_message", "ack_every"), int)}
+METRICS = dict.fromkeys(
+    ("p50_us", "p90_us", "p99_us", "p999_us", "max_us", "entries_per_second", "bytes_per_entry",
+     "context_switches_per_entry", "system_calls_per_entry?", "drops", "foreign_cores"), float)
+RESULTS = {
+    "summary": [{"workload": WORKLOAD, "median": METRICS, "min": METRICS, "max": METRICS,
+                 "p50_verdict?": str, "left_out?": int}],
+    "measurements": [{"workload": WORKLOAD, "appended": float,
+                      "usage": [{"cpu_seconds": float, "peak_memory_mib": float}],
+                      "latencies": [{"up_to_us": float, "count": int}]}],
+    "left_out?": [{"workload": WORKLOAD, "left_out_because": str}],
+    "hosts": [{"cpu_model": str, "cores": int, "memory": str, "os": str, "kernel": str,
+               "build": str, "compiler": str}],
+    "goal": {"entries": int, "seconds": float}, "rounds": int, "optimized": bool, "tls": bool,
+    "not_run?": [str], "overview_verdict?": [str],
+    **dict.fromkeys(("command", "date", "placement", "counted_traffic", "reference", "commit?",
+                     "version?", "error?"), str)}
+TYPE_NAMES = {dict: "an object", list: "a list", str: "a string", bool: "true or false",
+              int: "an integer", float: "a number"}
+NUMBER_MAX = 1e18
+
+
+def type_problems(value: Any, expected: Any, where: str) -> Iterator[str]:
+    """Yields how `value` differs from `expected`, which is RESULTS or a part of it."""
+    kind = expected if isinstance(expected, type) else type(expected)
+    if type(value) is not kind and (kind, type(value)) != (float, int):
+        yield f"{where} is not {TYPE_NAMES[kind]}"
+    elif kind in (int, float) and not 0 <= value <= NUMBER_MAX:
+        yield f"{where} is out of range"
+    elif kind is list:
+        for number, element in enumerate(value):
+            yield from type_problems(element, expected[0], f"{where}[{number}]")
+    elif kind is dict:
+        for key, field in expected.items():
+            name = key.rstrip("?")
+            path = f"{where}.{name}" if where else name
+            if name in value:
+                yield from type_problems(value[name], field, path)
+            elif name == key:
+                yield f"{path} is missing"
+
+
+def content_problems(results: dict) -> Iterator[str]:
+    """Yields what a result with the right types lacks for a report."""
+    if not results["summary"] and not results.get("left_out"):
+        error = results.get("error")
+        yield f"its run has failed: {error}" if error else "it has no measurements"
+    measured = [measurement["workload"] for measurement in results["measurements"]]
+    for number, case in enumerate(results["summary"]):
+        if case["workload"] not in measured:
+            yield f"summary[{number}] has no measurements"
+    for number, measurement in enumerate(results["measurements"]):
+        if len(measurement["usage"]) < 2:
+            yield f"measurements[{number}].usage lacks the leader or a follower"
+    for case in results["summary"] + results.get("left_out", []):
+        if case["workload"]["storage"] not in STORED:
+            yield f"the storage {case['workload']['storage']} is unknown"
+
+
+def fail(problem: str) -> NoReturn:
+    """Prints one line, and exits with 1."""
+    sys.exit(f"report.py: {printable(problem)}")
+
+
 def printable(value: Any) -> Any:
     """Returns a value of JSON whose texts have a question mark for each unprintable character."""
     if isinstance(value, dict):
@@ -391,17 +473,55 @@ def printable(value: Any) -> Any:
     return value
 
 
+def read_json(path: str) -> Any:
+    """Returns the value of a file in UTF-8, UTF-16 or UTF-32, with or without a byte order mark."""
+    try:
+        with open(path, "rb") as file:
+            data = file.read()
+    except OSError as error:
+        fail(f"cannot read {path}: {error.strerror}")
+    if not data.strip():
+        fail(f"{path} is empty; hawser-bench stores no result if it fails in its first round")
+    try:
+        return printable(json.loads(data))
+    except json.JSONDecodeError as error:
+        fail(f"{path} is not JSON, or is truncated (line {error.lineno}, column {error.colno}); "
+             "use the file of hawser-bench --json=FILE")
+    except (ValueError, RecursionError):
+        fail(f"{path} is not JSON, or is truncated; use the file of hawser-bench --json=FILE")
+
+
 def read(path):
-    with open(path, encoding="utf-8") as file:
-        results = printable(json.load(file))
-    if results.get("benchmark") != "replicate" or results.get("schema_version") != 2:
-        sys.exit(f"{path} was not written by this version of hawser-bench")
+    results = read_json(path)
+    if not isinstance(results, dict) or results.get("benchmark") != "replicate":
+        fail(f"{path} is not a result of hawser-bench")
+    if results.get("schema_version") != 2:
+        fail(f"{path} was not written by this version of hawser-bench")
+    problem = next(type_problems(results, RESULTS, ""), "") or next(content_problems(results), "")
+    if problem:
+        fail(f"cannot use {path}: {problem}")
     return results
 
 
 def write(path, text):
-    with open(path, "w", encoding="utf-8") as file:
-        file.write(text)
+    try:
+        with open(path, "w", encoding="utf-8") as file:
+            file.write(text)
+    except FileNotFoundError:
+        fail(f"cannot write {path}: its directory does not exist; create it first")
+    except OSError as error:
+        fail(f"cannot write {path}: {error.strerror}")
+
+
+def write_output(text: str) -> None:
+    """Writes UTF-8 to the standard output. Exits without a message if the reader has ended."""
+    try:
+        with open(1, "w", encoding="utf-8", closefd=False) as output:
+            output.write(text)
+    except BrokenPipeError:
+        sys.exit(1)
+    except OSError as error:
+        fail(f"cannot write the standard output: {error.strerror}")
 
 
 def main():
@@ -412,6 +532,9 @@ def main():
     parser.add_argument("--hgrm", metavar="DIRECTORY")
     parser.add_argument("--svg", metavar="FILE")
     arguments = parser.parse_args()
+    for output in (arguments.html, arguments.svg):
+        if output and output.lower().endswith(".json"):
+            fail(f"{output} looks like a result, and is not overwritten; name the output first")
     all_results = [read(path) for path in arguments.results]
     if arguments.hgrm:
         write_hgrm(all_results, arguments.hgrm)
@@ -420,10 +543,10 @@ def main():
     if arguments.svg:
         plots = rate_plots(all_results[0])
         if len(plots) != 1:
-            sys.exit("--svg needs a result with several rates and one entry size")
+            fail("--svg needs a result with several rates and one entry size")
         write(arguments.svg, plots[0])
     if not (arguments.html or arguments.hgrm or arguments.svg):
-        print("\n\n".join(markdown(results) for results in all_results))
+        write_output("\n\n".join(markdown(results) for results in all_results) + "\n")
 
 
 if __name__ == "__main__":

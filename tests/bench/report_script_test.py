@@ -149,10 +149,9 @@ class ReportScriptTest(unittest.TestCase):
 
     def test_control_characters_of_a_file_are_replaced(self) -> None:
         file = self.enterContext(tempfile.NamedTemporaryFile("w", encoding="utf-8"))
-        json.dump({"benchmark": "replicate", "schema_version": 2,
-                   "hosts": [{"os": "µ\x1b[2J\n\x9b"}]}, file)
+        json.dump({**stored_run(["tcp"]), "command": "µ\x1b[2J\n\x9b"}, file)
         file.flush()
-        self.assertEqual(report.read(file.name)["hosts"], [{"os": "µ?[2J??"}])
+        self.assertEqual(report.read(file.name)["command"], "µ?[2J??")
 
     def test_name_of_a_contestant_does_not_choose_a_directory(self) -> None:
         directory = self.enterContext(tempfile.TemporaryDirectory())
