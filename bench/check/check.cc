@@ -12,6 +12,7 @@
 #include "bench/check/check_report.h"
 #include "bench/check/checked_data.h"
 #include "bench/check/commit_times.h"
+#include "bench/check/fabric_probe.h"
 #include "bench/check/machine_check.h"
 #include "bench/check/partner.h"
 #include "bench/check/stream_checks.h"
@@ -108,11 +109,13 @@ absl::Status Lead(CheckPlan plan, const MachineFacts& own, Partner* partner, Che
   plan.has_iwarp = own.iwarp() || other->iwarp();
   absl::Status status = CheckStream(plan, report);
   if (status.ok()) status = partner->SwitchToFollowers();
-  if (status.ok()) status = MeasureCommits(plan, report);
-  if (status.ok()) return status;
+  bool has_left_rdma = false;
+  if (status.ok()) status = MeasureCommits(plan, report, &has_left_rdma);
+  if (status.ok() && !has_left_rdma) return status;
   // The partner's processes end with it, which looks like a crash.
-  const absl::Status there = partner->Ping();
-  return there.ok() ? status : there;
+  if (absl::Status there = partner->SwitchToNodes(); !there.ok()) return there;
+  if (status.ok()) status = ProbeFabric(plan, "a measurement has left RDMA", report);
+  return IsSymptom(status) ? FindCause(plan, status.message(), report) : status;
 }
 
 // Returns the facts that do not depend on the machine.

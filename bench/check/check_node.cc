@@ -90,6 +90,7 @@ class CheckNode : private RaftHandler {
     const TransportStatus status = node_.transport().Describe();
     MutexLock lock(&mu_);
     NodeState state = state_;
+    state.set_cut_error(cut_error);
     state.set_outstanding(traffic_.entries() + state.sent() - answered_ + snapshots_running_);
     for (const PeerStatus& peer : status.peers) {
       state.set_connected(peer.state == PeerState::kUp);

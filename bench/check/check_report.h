@@ -21,6 +21,11 @@ inline constexpr int kExitFault = 3;
 // Return the two kinds of errors: one of a machine or the fabric, and one of Hawser.
 inline absl::Status NotReady(absl::string_view why) { return absl::FailedPreconditionError(why); }
 inline absl::Status Fault(absl::string_view why) { return absl::InternalError(why); }
+// Returns an error that can be of either kind. FindCause() in fabric_probe.h decides which it is.
+inline absl::Status Symptom(absl::string_view what) { return absl::UnknownError(what); }
+
+inline bool IsNotReady(const absl::Status& status) { return absl::IsFailedPrecondition(status); }
+inline bool IsSymptom(const absl::Status& status) { return absl::IsUnknown(status); }
 
 // Returns `text` with the word ADDRESS in the place of each IP address, MAC address and GUID.
 std::string WithoutAddresses(absl::string_view text);

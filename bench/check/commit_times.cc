@@ -55,7 +55,7 @@ Workload WorkloadOf(const CheckPlan& plan, const CommitRow& row, bool on_rdma) {
   return workload;
 }
 
-// Returns the turns that follow a warm-up.
+// Returns the turns that follow a warm-up, or Aborted if a member has crashed.
 absl::StatusOr<std::vector<Measurement>> TakeTurns(const CheckPlan& plan,
                                                    const Workload& workload) {
   ClusterPlan places;
@@ -72,15 +72,19 @@ absl::StatusOr<std::vector<Measurement>> TakeTurns(const CheckPlan& plan,
     if (!measurement.ok()) return measurement.status();
     if (turn > 0) turns.push_back(*measurement);
   }
-  if (absl::Status stopped = (*cluster)->Stop(); !stopped.ok()) return stopped;
+  if (absl::Status stopped = (*cluster)->Stop(); !stopped.ok()) {
+    return absl::IsInternal(stopped) ? absl::AbortedError(stopped.message()) : stopped;
+  }
   return turns;
 }
 
 // Returns the median times on one link, and how many turns were left out.
-absl::StatusOr<std::string> TimesText(const CheckPlan& plan, const Workload& workload) {
+absl::StatusOr<std::string> TimesText(const CheckPlan& plan, const Workload& workload,
+                                      bool* has_left_rdma) {
   const absl::StatusOr<std::vector<Measurement>> turns = TakeTurns(plan, workload);
   if (!turns.ok()) {
-    return Fault(absl::StrCat(workload.contestant(), ": ", turns.status().message()));
+    const std::string what = absl::StrCat(workload.contestant(), ": ", turns.status().message());
+    return absl::IsAborted(turns.status()) ? Fault(what) : Symptom(what);
   }
   std::vector<double> p50_us;
   std::vector<double> p99_us;
@@ -93,6 +97,7 @@ absl::StatusOr<std::string> TimesText(const CheckPlan& plan, const Workload& wor
       foreign_cores.push_back(turn.metrics().foreign_cores());
     } else {
       why = turn.left_out_because();
+      *has_left_rdma = true;
     }
   }
   if (p50_us.empty()) return NotReady(absl::StrCat("all measurements were left out: ", why));
@@ -105,16 +110,18 @@ absl::StatusOr<std::string> TimesText(const CheckPlan& plan, const Workload& wor
 
 }  // namespace
 
-absl::Status MeasureCommits(const CheckPlan& plan, CheckReport* report) {
+absl::Status MeasureCommits(const CheckPlan& plan, CheckReport* report, bool* has_left_rdma) {
   report->BeginStep("Commits, in microseconds: median / 99th percentile");
   for (const CommitRow& row : kCommitRows) {
     if (row.polls && AllowedCores().size() < 2) {
       report->Add(absl::StrCat(row.name, ": left out, because machine 1 has no core to spare"));
       continue;
     }
-    const absl::StatusOr<std::string> rdma = TimesText(plan, WorkloadOf(plan, row, true));
+    const absl::StatusOr<std::string> rdma =
+        TimesText(plan, WorkloadOf(plan, row, true), has_left_rdma);
     if (!rdma.ok()) return rdma.status();
-    const absl::StatusOr<std::string> grpc = TimesText(plan, WorkloadOf(plan, row, false));
+    const absl::StatusOr<std::string> grpc =
+        TimesText(plan, WorkloadOf(plan, row, false), has_left_rdma);
     if (!grpc.ok()) return grpc.status();
     report->Add(absl::StrCat(row.name, ": RDMA ", *rdma, ", gRPC ", *grpc));
   }

@@ -10,8 +10,9 @@
 namespace hawser::bench::check {
 
 // Runs the leader on this machine, and the followers on the partner's. Returns NotReady() if all
-// measurements of a workload were left out.
-absl::Status MeasureCommits(const CheckPlan& plan, CheckReport* report);
+// measurements of a workload were left out, Fault() if a member has crashed, and Symptom() for
+// other failures. Sets `has_left_rdma` if any measurement was left out.
+absl::Status MeasureCommits(const CheckPlan& plan, CheckReport* report, bool* has_left_rdma);
 
 }  // namespace hawser::bench::check
 

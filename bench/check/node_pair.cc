@@ -1,5 +1,6 @@
 #include "bench/check/node_pair.h"
 
+#include <cstring>
 #include <utility>
 #include <vector>
 
@@ -67,14 +68,23 @@ absl::Status NodePair::Exchange(int node, const std::string& request) {
   control.Send(request).IgnoreError();  // The response is then missing.
   const absl::StatusOr<std::string> response = control.ReceiveWithin(kResponseMs);
   NodeState& state = states_[node];
+  // A node can hang in the driver of a card that has failed.
+  if (absl::IsDeadlineExceeded(response.status())) {
+    return Symptom(absl::StrCat(NodeText(node), " hangs"));
+  }
   if (!response.ok() || !ParsePrintable(*response, LineBreaks::kReplaced, &state)) {
-    return Fault(absl::StrCat(NodeText(node), " has crashed or hangs"));
+    return Fault(absl::StrCat(NodeText(node), " has crashed"));
   }
   if (!state.error().empty()) {
     return NotReady(absl::StrCat(NodeText(node), " cannot start: ", state.error()));
   }
   if (!state.wrong().empty()) {
     return Fault(absl::StrCat("at ", NodeText(node), ", ", state.wrong()));
+  }
+  if (state.cut_error() != 0) {
+    return NotReady(absl::StrCat(NodeText(node), " cannot cut its queue pair: ibv_modify_qp: ",
+                                 std::strerror(state.cut_error()),
+                                 "\nTo solve this: look for errors of the card in dmesg"));
   }
   return absl::OkStatus();
 }
@@ -106,7 +116,7 @@ absl::Status NodePair::Drain() {
       kDrainPatience, [this] { return states_[0].outstanding() + states_[1].outstanding() == 0; });
   if (absl::IsDeadlineExceeded(status)) {
     if (!states_[0].connected()) return NotReady("the nodes have lost their connection over TCP");
-    return Fault("messages have neither arrived nor been reported as lost");
+    return Symptom("messages have neither arrived nor been reported as lost");
   }
   // One state can be older than the last arrival that the other one confirms.
   if (status.ok()) status = AskBoth(NodeRequest());

@@ -18,9 +18,11 @@
 namespace hawser::bench::check {
 
 // A NodePair passes requests to the node of each machine, and knows their last states. Each method
-// returns Fault() as soon as a node has received something wrong, or has ended.
+// returns Fault() as soon as a node has received something wrong, or has ended, and Symptom() if a
+// node does not respond.
 //
-// There is one per check. It owns the processes. Threads: the main thread.
+// There is one per check, and one during a probe of the fabric. It owns the processes. Threads: the
+// main thread.
 class NodePair {
  public:
   // Starts the nodes, and waits until they use RDMA. Returns NotReady() if they do not.
@@ -35,7 +37,7 @@ class NodePair {
   // Updates the states for `time`.
   absl::Status Watch(absl::Duration time);
   // Waits until the traffic has ended and was confirmed. Returns Fault() if an entry has neither
-  // arrived nor been reported as lost.
+  // arrived nor been reported as lost, and Symptom() if the traffic does not end.
   absl::Status Drain();
 
   const NodeState& state(int node) const { return states_[node]; }

@@ -9,6 +9,8 @@
 #include <cerrno>
 #include <map>
 
+#include "transport/link/rdma/verbs.h"
+
 namespace hawser::bench::check {
 namespace {
 
@@ -31,7 +33,10 @@ int CutAndPostSend(ibv_qp* pair, ibv_send_wr* requests, ibv_send_wr** bad) {
   if (cuts.is_due.exchange(false)) {
     ibv_qp_attr attributes{};
     attributes.qp_state = IBV_QPS_ERR;
-    cuts.modify_qp(pair, &attributes, IBV_QP_STATE);
+    if (const int error = CallVerbs(cuts.modify_qp, pair, &attributes, IBV_QP_STATE); error != 0) {
+      cuts.hides_failures = false;
+      cut_error = error;
+    }
   }
   const int error = cuts.drivers.at(pair->context).post_send(pair, requests, bad);
   // Some drivers refuse the requests of a failed queue pair, instead of completing them.

@@ -8,6 +8,8 @@
 // the context of each device. librdmacm opens a device once for the whole process, so the cut can
 // replace two of these functions.
 
+#include <atomic>
+
 #include "absl/status/status.h"
 
 namespace hawser::bench::check {
@@ -19,6 +21,9 @@ absl::Status PrepareCuts();
 // Both functions can be called from any thread.
 void BeginCut();
 void EndCut();
+
+// The errno with which the driver has refused a cut, or 0. The queue pair then stays as it was.
+inline std::atomic<int> cut_error{0};
 
 }  // namespace hawser::bench::check
 

@@ -81,9 +81,9 @@ absl::StatusOr<MachineFacts> Partner::Connect(const CheckPlan& plan, const Machi
   return Ask(note);
 }
 
-absl::Status Partner::Ping() {
+absl::Status Partner::SwitchToNodes() {
   Note note;
-  note.set_ping(true);
+  note.set_start_nodes(true);
   return channel_ == nullptr ? absl::OkStatus() : Ask(note).status();
 }
 
@@ -135,7 +135,8 @@ absl::StatusOr<Outcome> ServeCheck(const CheckPlan& plan, const MachineFacts& ow
     if (!note.ok()) break;
     if (note->has_outcome()) return note->outcome();
     if (note->start_followers()) member = "follower";
-    if (note->ping() || note->start_followers()) {
+    if (note->start_nodes()) member = kNodeName;
+    if (note->start_nodes() || note->start_followers()) {
       channel.Send(facts.SerializeAsString()).IgnoreError();
     }
     print(note->progress());

@@ -29,9 +29,9 @@ class Partner {
   absl::StatusOr<MachineFacts> Connect(const CheckPlan& plan, const MachineFacts& own,
                                        CheckReport* report);
 
-  // Returns NotReady() if the partner was connected, and has ended or does not respond.
-  absl::Status Ping();
-  // Like Ping(), and lets the partner start followers from now on.
+  // Let the partner start nodes or followers from now on. Return NotReady() if the partner was
+  // connected, and has ended or does not respond.
+  absl::Status SwitchToNodes();
   absl::Status SwitchToFollowers();
 
   // Let the partner print progress, and end. Do nothing without a connection.

@@ -11,6 +11,7 @@
 #include "absl/strings/str_format.h"
 #include "absl/time/time.h"
 #include "bench/check/checked_data.h"
+#include "bench/check/fabric_probe.h"
 #include "bench/check/node_pair.h"
 #include "bench/report/table.h"
 #include "bench/support/clock.h"
@@ -29,6 +30,8 @@ constexpr uint32_t kCutSizeBits = 14;
 constexpr uint32_t kCutGapUs = 1000;
 constexpr absl::Duration kTimeBetweenCuts = absl::Milliseconds(200);
 constexpr absl::Duration kReturnPatience = absl::Seconds(30);
+// How long the stream can take to return to RDMA after a probe has found that the fabric works.
+constexpr absl::Duration kLateReturnPatience = absl::Seconds(5);
 // A part of the cause of a fallback after rdma_silent_ms.
 constexpr char kCauseOfWatch[] = "the card has confirmed nothing";
 // At rest, the entries resemble the heartbeats of a Raft.
@@ -80,8 +83,9 @@ class StreamChecks {
         continue;
       }
       if (ReceivedSnapshots() != snapshots + 2) {
-        return Fault(absl::StrCat("a snapshot has not arrived: ", nodes_.state(0).snapshot_error(),
-                                  " ", nodes_.state(1).snapshot_error()));
+        return Symptom(
+            absl::StrCat("a snapshot has not arrived: ", nodes_.state(0).snapshot_error(), " ",
+                         nodes_.state(1).snapshot_error()));
       }
       report_.Add(absl::StrCat("Each node has received ", request.traffic().entries(),
                                " entries with sizes from 0 to 1 MiB, and a snapshot of ",
@@ -110,17 +114,20 @@ class StreamChecks {
   absl::Status CutOnce(int node) {
     absl::Status status = nodes_.Watch(kTimeBetweenCuts);
     if (status.ok()) status = AwaitRdma();
+    // The count must be that of a stream on RDMA, or a fallback just before the cut is missed.
+    const uint64_t departures = nodes_.departures();
     NodeRequest request;
     request.set_reset_gap(true);
     if (status.ok()) status = nodes_.AskBoth(request);
-    const uint64_t departures = nodes_.departures();
     const int64_t begin_ns = NowNs();
     request.set_cut(true);
     if (status.ok()) status = nodes_.Ask(node, request);
     if (status.ok()) {
       status = nodes_.WaitUntil(kReturnPatience, [&] { return nodes_.departures() > departures; });
     }
-    if (absl::IsDeadlineExceeded(status)) return Fault("the stream has not left RDMA after a cut");
+    if (absl::IsDeadlineExceeded(status)) {
+      return Symptom("the stream has not left RDMA after a cut");
+    }
     request.Clear();
     request.set_end_cut(true);
     if (status.ok()) status = nodes_.Ask(node, request);
@@ -184,17 +191,24 @@ class StreamChecks {
     if (absl::Status status = nodes_.Drain(); !status.ok()) return status;
     // The confirmations of iWARP prove no delivery, so its fallback may report losses.
     if (nodes_.lost() > 0 && !plan_.has_iwarp) {
-      return Fault(absl::StrCat(nodes_.lost(),
-                                " messages were reported as lost; the last fallback: ",
-                                nodes_.state(0).fallback_cause()));
+      return Symptom(absl::StrCat(nodes_.lost(),
+                                  " messages were reported as lost; the last fallback: ",
+                                  nodes_.state(0).fallback_cause()));
     }
     return AwaitRdma();
   }
 
   absl::Status AwaitRdma() {
-    absl::Status status = nodes_.WaitUntil(kReturnPatience, [this] { return nodes_.on_rdma(); });
+    const auto on_rdma = [this] { return nodes_.on_rdma(); };
+    absl::Status status = nodes_.WaitUntil(kReturnPatience, on_rdma);
     if (!absl::IsDeadlineExceeded(status)) return status;
-    return Fault(absl::StrCat("the stream has not returned to RDMA: ", nodes_.RdmaText()));
+    const std::string why = nodes_.RdmaText();
+    status = FindCause(plan_, absl::StrCat("the stream has not returned to RDMA: ", why), &report_);
+    // The fabric can recover during the probe. The stream then returns as well.
+    if (IsNotReady(status) || !nodes_.WaitUntil(kLateReturnPatience, on_rdma).ok()) return status;
+    return NotReady(absl::StrCat("RDMA was down for more than ",
+                                 absl::ToInt64Seconds(kReturnPatience), " s: ", why,
+                                 "\nTo solve this: check the cable and the switch"));
   }
 
   uint32_t SilentMs() const {

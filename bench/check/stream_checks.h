@@ -10,7 +10,7 @@
 
 namespace hawser::bench::check {
 
-// Runs the steps until one returns NotReady() or Fault().
+// Runs the steps until one returns NotReady(), Fault() or Symptom().
 absl::Status CheckStream(const CheckPlan& plan, CheckReport* report);
 
 }  // namespace hawser::bench::check

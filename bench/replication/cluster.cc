@@ -227,8 +227,8 @@ absl::Status Cluster::ReceiveAny(int timeout_ms) {
     const absl::StatusOr<std::string> message = process.control().Receive();
     if (!message.ok() || !ParsePrintable(*message, LineBreaks::kReplaced, &response)) {
       const absl::Status stopped = process.Stop(kStopTimeoutMs);
-      return absl::UnavailableError(absl::StrCat("the ", process.name(), " exited",
-                                                 stopped.ok() ? "" : ": ", stopped.message()));
+      return absl::AbortedError(absl::StrCat("the ", process.name(), " exited",
+                                             stopped.ok() ? "" : ": ", stopped.message()));
     }
     if (!response.error().empty()) {
       return absl::InternalError(absl::StrCat("the ", process.name(), ": ", response.error()));

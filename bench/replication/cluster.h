@@ -44,7 +44,8 @@ class Cluster {
                                                         const Workload& workload,
                                                         const std::string& record_directory);
 
-  // Runs one phase. Returns an error if it takes longer than `timeout_ms`.
+  // Runs one phase. Returns an error if it takes longer than `timeout_ms`, and Aborted if a member
+  // exits without reporting an error.
   absl::StatusOr<Measurement> RunPhase(const PhaseGoal& goal, int timeout_ms);
 
   // Stops all processes. Returns an error if one of them fails.

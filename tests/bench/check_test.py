@@ -151,6 +151,51 @@ class CheckTest(unittest.TestCase):
         report = self.expect(self.start("rehearsal"), NOT_READY, "RDMA does not connect")
         self.assertIn("UDP port 4791", report)
 
+    def start_with_own_card(self, planted: str = "") -> Command:
+        self.card = self.enterContext(tempfile.TemporaryDirectory())
+        return self.start("rehearsal", planted=planted)
+
+    def test_fabric_that_fails_in_any_step_is_no_fault_of_hawser(self) -> None:
+        commands = {}
+        # The commands wait for the fabric at the same time.
+        for words in ("\n2. ", "\n3. ", "Under load, for", "At rest, for", "\n5. "):
+            commands[words] = self.start_with_own_card()
+            commands[words].read_until(words)
+            subprocess.run([CARD, "cut", self.card], check=True)
+        commands["last_cut"] = self.start_with_own_card("last_cut")
+        for words, command in commands.items():
+            with self.subTest(words):
+                self.expect(command, NOT_READY, "^NOT READY: ")
+
+    def test_fabric_that_fails_during_the_commits_is_probed_on_both_machines(self) -> None:
+        commands = self.start_both()
+        commands[0].read_until("\n5. ")
+        subprocess.run([CARD, "cut", self.card], check=True)
+        for command in commands:
+            self.expect(command, NOT_READY, "failed during the check: .*RDMA does not connect")
+
+    def test_fabric_that_recovers_during_the_probe_is_no_fault_of_hawser(self) -> None:
+        command = self.start("rehearsal")
+        command.read_until("cut 2:")
+        subprocess.run([CARD, "cut", self.card], check=True)
+        command.read_until("Testing the fabric")
+        subprocess.run([CARD, "restore", self.card], check=True)
+        self.expect(command, NOT_READY, "RDMA was down for more than 30 s")
+
+    def test_failure_on_a_working_fabric_is_a_fault_of_hawser(self) -> None:
+        for command, cause in ((self.start_with_own_card("stuck"), "has not returned to RDMA"),
+                               (self.start_with_own_card("refusal"), "cannot send to follower")):
+            with self.subTest(cause):
+                report = self.expect(command, FAULT, f"^FAULT OF HAWSER: .*{cause}")
+                self.assertIn("RDMA works between the new nodes", report)
+
+    def test_crash_on_a_failed_fabric_is_a_fault_of_hawser(self) -> None:
+        self.expect(self.start("rehearsal", planted="cut_crash"), FAULT, "the leader exited")
+
+    def test_cut_that_the_driver_refuses_is_no_fault_of_hawser(self) -> None:
+        self.expect(self.start("rehearsal", planted="modify"), NOT_READY,
+                    "machine 1 cannot cut its queue pair: ibv_modify_qp: Input/output error")
+
     def test_address_without_rdma_stops_the_check_at_once(self) -> None:
         report = self.expect(Command(self, [PROGRAM, "--check=127.0.0.1,127.0.0.4"], ""),
                              NOT_READY, "^NOT READY: ")
