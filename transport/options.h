@@ -132,7 +132,8 @@ struct Options {
   bool merge_runs = false;
   // For Rafts that replicate as etcd-raft does: Send cuts an append that exceeds the limits, and
   // leaves out the entries that the follower has, that are on their way, or that it would reject
-  // (docs/plug_in.md, "Flow rules"). Do not report an append that a full queue refuses to the Raft.
+  // (docs/plug_in.md, "Flow rules"). SendBatch also merges consecutive appends and their responses.
+  // Do not report an append that a full queue refuses to the Raft.
   bool flow_rules = false;
 
   // --- Diagnosis ---

@@ -28,7 +28,10 @@ class OwnedMessage {
   // RaftHandler::OnCallAppend or a CallResult.
   OwnedMessage(const MessageView& message, Lease lease)
       : view_(message), lease_(std::move(lease)) {}
-  OwnedMessage(OwnedMessage&& other) noexcept { *this = std::move(other); }
+  OwnedMessage(OwnedMessage&& other) noexcept
+      : view_(other.view_), lease_(std::move(other.lease_)) {
+    other.view_ = MessageView();
+  }
   OwnedMessage& operator=(OwnedMessage&& other) noexcept {
     if (this == &other) return *this;
     view_ = std::exchange(other.view_, MessageView());

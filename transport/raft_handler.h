@@ -50,6 +50,11 @@ class RaftHandler {
   // its sender.
   virtual void OnMessage(NodeId from, GroupId group, const MessageView& message, Lease lease) = 0;
 
+  // Follows the last of the messages that have arrived together, before the event loop does
+  // anything else. A handler that queues messages for other threads can wake them here, which is
+  // faster than for each message.
+  virtual void AfterMessages() {}
+
   // Reports that messages to `node` were lost, or that the connection to it was lost. `report`
   // contains the lost messages, and can be empty. Raft should probe `node` before it sends more
   // entries.

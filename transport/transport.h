@@ -213,7 +213,9 @@ class Transport {
 
   // Like Send for each of `messages` in turn, which can be for any groups and nodes. Sets each
   // result, and returns how many messages were refused. The event loop gets them together, so
-  // they share frames and writes, and need one wake-up (docs/many_groups.md).
+  // they share frames and writes, and need one wake-up (docs/many_groups.md). With
+  // Options::flow_rules, a group's consecutive appends to a node can travel as one and share their
+  // result, and so can its successful responses.
   size_t SendBatch(absl::Span<BatchMessage> messages);
 
   // --- Calls ---

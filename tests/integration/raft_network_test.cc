@@ -136,7 +136,7 @@ TEST_F(RaftNetworkClusterTest, EachLeaderReplicatesAndItsSteadyAppendsArePredict
   for (const NodeId node : {1, 2}) {
     Elect(node);
     ExpectEqualStates();
-    for (int size = 0; size < 100; ++size) leader().Propose(Numbered(size));
+    for (int size = 0; size < 100; ++size) Commit(Numbered(size));
     Commit("last");
     ExpectEqualStates();
     const CodecTally appends =

@@ -147,22 +147,50 @@ void* MessagePool::TakeKept(int size_class, bool on_loop_thread) {
   return memory;
 }
 
+inline QueuedMessage* MessagePool::CopyTo(void* memory, const MessageView& message, Hold hold,
+                                          uint64_t payload_bytes) {
+  auto* const queued = new (memory) QueuedMessage(message, hold, payload_bytes);
+  queued->pool = this;
+  char* const structs = reinterpret_cast<char*>(queued + 1);
+  CopyContent(structs, hold.empty() ? structs + StructBytes(message) : nullptr, &queued->view);
+  return queued;
+}
+
 QueuedMessage* MessagePool::Make(const MessageView& message, Hold hold, bool on_loop_thread) {
   static_assert(sizeof(QueuedMessage) <= kSmallestBytes, "a heartbeat needs the smallest size");
   const uint64_t payload_bytes = PayloadBytes(message);
-  const size_t struct_bytes = StructBytes(message);
-  const size_t room = struct_bytes + (hold.empty() ? payload_bytes : 0);
+  const size_t room = StructBytes(message) + (hold.empty() ? payload_bytes : 0);
   int size_class = 0;
   while (BytesOf(size_class) < sizeof(QueuedMessage) + room) ++size_class;
   void* memory = TakeKept(size_class, on_loop_thread);
   if (memory == nullptr) memory = Allocate(size_class);
   if (memory == nullptr) return nullptr;
-  auto* const queued = new (memory) QueuedMessage(message, hold, payload_bytes);
-  queued->pool = this;
+  QueuedMessage* const queued = CopyTo(memory, message, hold, payload_bytes);
   queued->size_class = static_cast<uint8_t>(size_class);
   queued->of_loop_thread = on_loop_thread;
-  char* const structs = reinterpret_cast<char*>(queued + 1);
-  CopyContent(structs, hold.empty() ? structs + struct_bytes : nullptr, &queued->view);
+  return queued;
+}
+
+QueuedMessage* MessagePool::MakeInPiece(const MessageView& message, Piece* piece) {
+  constexpr size_t kWordBytes = alignof(QueuedMessage);
+  const uint64_t payload_bytes = PayloadBytes(message);
+  const uint64_t bytes = kWordBytes + sizeof(QueuedMessage) + StructBytes(message) +
+                         (payload_bytes + kWordBytes - 1) / kWordBytes * kWordBytes;
+  if (bytes > BytesOf(kPieceClass) / 8) return Make(message, Hold());
+  if (piece->head == nullptr || piece->used_bytes + bytes > BytesOf(kPieceClass)) {
+    void* memory = TakeKept(kPieceClass, /*on_loop_thread=*/false);
+    if (memory == nullptr) memory = Allocate(kPieceClass);
+    if (memory == nullptr) return nullptr;
+    *piece = {new (memory) QueuedMessage(), sizeof(QueuedMessage)};
+    piece->head->size_class = kPieceClass;
+    piece->head->users = 0;
+  }
+  char* const begin = reinterpret_cast<char*>(piece->head) + piece->used_bytes;
+  piece->used_bytes += bytes;
+  ++piece->head->users;
+  new (begin) QueuedMessage*(piece->head);
+  QueuedMessage* const queued = CopyTo(begin + kWordBytes, message, Hold(), payload_bytes);
+  queued->size_class = kInPiece;
   return queued;
 }
 
@@ -170,6 +198,10 @@ void MessagePool::Release(QueuedMessage* message) {
   if (--message->users != 0) return;
   delete std::exchange(message->compressed, nullptr);
   ReleaseLater(message->hold);
+  if (message->size_class == kInPiece) {
+    message = reinterpret_cast<QueuedMessage**>(message)[-1];
+    if (--message->users != 0) return;
+  }
   const size_t bytes = BytesOf(message->size_class);
   const size_t kept_bytes = loop_bytes_ + shared_bytes_.load(std::memory_order_relaxed);
   if (message->size_class >= kKeptClasses || kept_bytes + bytes > kKeptBytesMax) {

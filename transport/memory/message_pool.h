@@ -96,8 +96,8 @@ void CopyContent(char* structs, char* payload, MessageView* message);
 // Each node has one instance. The sizes of the allocations are powers of two. The pool keeps
 // those of up to 1 MiB for reuse until Trim frees them, kKeptBytesMax in all. FreeBlock keeps
 // larger ones for a while. Queues and links free messages in the middle of their work, so the Holds
-// of the application wait for ReleaseHolds. Make and Discard can be called on any thread, the other
-// methods on the loop thread.
+// of the application wait for ReleaseHolds. Make, MakeInPiece and Discard can be called on any
+// thread, the other methods on the loop thread.
 class MessagePool {
  public:
   MessagePool() = default;
@@ -108,6 +108,16 @@ class MessagePool {
   // Returns a copy of `message`, or nullptr if there is no memory. Messages that are made and
   // released on the loop thread need no lock.
   QueuedMessage* Make(const MessageView& message, Hold hold, bool on_loop_thread = false);
+
+  // Memory for several messages. It begins with a QueuedMessage whose users they are.
+  struct Piece {
+    QueuedMessage* head = nullptr;
+    size_t used_bytes = 0;
+  };
+  // Like Make without a Hold, but copies a small message into `piece`, or replaces that if it is
+  // full. The event loop must not get any of its messages before the last call with `piece`.
+  QueuedMessage* MakeInPiece(const MessageView& message, Piece* piece);
+
   // Returns a Hold that a link must release when it no longer reads the payload of `message` in
   // place. Until then, the payload stays valid.
   static Hold Pin(QueuedMessage* message) {
@@ -128,7 +138,7 @@ class MessagePool {
   // Releases the Holds that are due, but not those that become due in the meantime. REQUIRES: the
   // application may call every method of the transport now.
   void ReleaseHolds();
-  // Frees a message that the loop thread never had, and releases its Hold.
+  // Frees a result of Make that the loop thread never had, and releases its Hold.
   static void Discard(QueuedMessage* message);
   // Lets other threads use the memory of their released messages again. This takes one lock for all
   // messages of a turn.
@@ -146,6 +156,9 @@ class MessagePool {
  private:
   static constexpr size_t kSmallestBytes = SlabAllocator::kSmallestBytes;
   static constexpr int kKeptClasses = 13;  // Up to 256 B << 12 = 1 MiB.
+  static constexpr int kPieceClass = 5;    // 8 KiB.
+  // The size_class of a message in a piece. A pointer to the head of that piece precedes it.
+  static constexpr uint8_t kInPiece = UINT8_MAX;
 
   // Memory of one size for reuse.
   struct FreeList {
@@ -169,6 +182,9 @@ class MessagePool {
     }
     return false;
   }
+  // Copies `message` to `memory`, which has room for its content.
+  QueuedMessage* CopyTo(void* memory, const MessageView& message, Hold hold,
+                        uint64_t payload_bytes);
   // Returns memory that was kept for reuse, or nullptr.
   void* TakeKept(int size_class, bool on_loop_thread);
   void Share();

@@ -277,9 +277,12 @@ SendResult Node::SendAppendParts(NodeId node, GroupId group, const MessageView& 
   AppendFlow::Range rest =
       admission->WithFlow([&](AppendFlow& flow) { return flow.OnAppend(group, append, limits); });
   std::vector<absl::string_view> responses;
+  std::optional<MessageView> cut;  // A copy of each whole append would cost time.
   for (;;) {
     const size_t end = EndOfPart(append, rest, limits);
-    const MessageView part = PartOf(append, {rest.begin, end}, &responses);
+    const bool is_whole = end - rest.begin == append.entries.size();
+    if (!is_whole) cut = PartOf(append, {rest.begin, end}, &responses);
+    const MessageView& part = is_whole ? append : *cut;
     // The earlier parts are copied, so that the caller keeps its Hold if a later one is refused.
     const Hold part_hold = end == rest.end ? hold : Hold();
     // An append without entries makes the follower correct the leader, so it needs no share.
@@ -344,7 +347,9 @@ SendResult Node::Queue(AdmissionControl* admission, const Sending& sending,
   if (!here && sending.kind != AdmissionControl::Kind::kTransfer && backlog_.IsFull(sending.lane)) {
     return admission->Refuse(sending.lane, payload_bytes, SendResult::kQueueMessages);
   }
-  QueuedMessage* const queued = messages_.Make(message, hold, on_loop_thread);
+  QueuedMessage* const queued =
+      sending.batch != nullptr ? sending.batch->Add(admission->node(), sending.lane, message, hold)
+                               : messages_.Make(message, hold, on_loop_thread);
   if (queued == nullptr) {
     return admission->Refuse(sending.lane, payload_bytes, SendResult::kQueueBytes);
   }
@@ -358,9 +363,7 @@ SendResult Node::Queue(AdmissionControl* admission, const Sending& sending,
   if (here) {
     core_.Enqueue(queued);
     loop_.set_unsent();
-  } else if (sending.batch != nullptr) {
-    sending.batch->PushFront(queued);
-  } else {
+  } else if (sending.batch == nullptr) {
     loop_.Submit(queued);
   }
   return SendResult::kAccepted;

@@ -26,6 +26,7 @@
 #include "transport/call.h"
 #include "transport/calls/endpoints.h"
 #include "transport/memory/group_charges.h"
+#include "transport/memory/message_batch.h"
 #include "transport/memory/message_pool.h"
 #include "transport/node/core.h"
 #include "transport/node/loop.h"
@@ -152,7 +153,7 @@ class Node final {
     CallRole role = CallRole::kNone;
     AdmissionControl::Kind kind = AdmissionControl::Kind::kMessage;
     OutgoingCall* caller = nullptr;
-    MessageList* batch = nullptr;  // Collects messages for the inbox, the newest first.
+    MessageBatch* batch = nullptr;  // Collects messages for the inbox.
   };
 
   // Makes the end of the event loop wait for the calling thread, which must check the state next.
@@ -273,7 +274,7 @@ class Node final {
   void SendPart(absl::Span<BatchMessage> messages);
   // Checks a message for the inbox, and adds a copy of it to `batch`.
   SendResult AddToBatch(NodeId node, GroupId group, const MessageView& message, Hold hold,
-                        MessageList* batch);
+                        MessageBatch* batch);
   // Records a message that was sent without being queued.
   SendResult OnSent() {
     loop_.set_unsent();

@@ -1,17 +1,19 @@
 // The methods of Node that send batches of messages.
 
 #include <cstddef>
+#include <optional>
 #include <vector>
 
 #include "absl/algorithm/container.h"
 #include "transport/memory/checked_hold.h"
 #include "transport/node/node.h"
+#include "transport/stream/batch_runs.h"
 
 namespace hawser {
 namespace {
 
 // The event loop sends one part of a large batch while the next one is copied.
-constexpr size_t kBatchPartMessages = 1024;
+constexpr size_t kBatchPartMessages = kRunBatchMessagesMax;
 
 // Returns how many bytes of the payloads must be copied.
 uint64_t CopiedBytes(absl::Span<const BatchMessage> messages) {
@@ -55,27 +57,27 @@ void Node::SendPart(absl::Span<BatchMessage> messages) {
   }
   const bool may_enter =
       options_.loop_mode != LoopMode::kThread && CopiedBytes(messages) < kSlowCopyBytes;
-  if (may_enter ? visit.OnLoop() : loop_.OnLoopThread()) {
-    for (BatchMessage& each : messages) {
-      const auto send = [&](const MessageView& part, Hold hold) {
-        return SendHere(each.node, each.group, part, hold);
-      };
-      each.result = SendByRules(each.node, each.group, each.message, each.hold, send);
-    }
-    return;
-  }
-  MessageList batch;
-  for (BatchMessage& each : messages) {
-    const auto add = [&](const MessageView& part, Hold hold) {
-      return AddToBatch(each.node, each.group, part, hold, &batch);
+  const bool here = may_enter ? visit.OnLoop() : loop_.OnLoopThread();
+  std::optional<MessageBatch> batch;
+  if (!here) batch.emplace(&messages_);
+  const auto send = [&](const BatchMessage& each, const MessageView& message) {
+    const auto send_part = [&](const MessageView& part, Hold hold) {
+      return here ? SendHere(each.node, each.group, part, hold)
+                  : AddToBatch(each.node, each.group, part, hold, &*batch);
     };
-    each.result = SendByRules(each.node, each.group, each.message, each.hold, add);
+    return SendByRules(each.node, each.group, message, each.hold, send_part);
+  };
+  if (options_.flow_rules) {
+    SendInRuns(messages, send);
+  } else {
+    for (BatchMessage& each : messages) each.result = send(each, each.message);
   }
-  if (!batch.empty()) loop_.Submit(batch.front(), batch.back());
+  if (here || batch->messages().empty()) return;
+  loop_.Submit(batch->messages().front(), batch->messages().back());
 }
 
 SendResult Node::AddToBatch(NodeId node, GroupId group, const MessageView& message, Hold hold,
-                            MessageList* batch) {
+                            MessageBatch* batch) {
   AdmissionControl* const admission = directory_.Find(node);
   if (admission == nullptr) return SendResult::kUnknownPeer;
   const size_t size_bound = MessageEncoder::SizeBound(message);

@@ -93,6 +93,7 @@ ABSL_ATTRIBUTE_HOT CloseReason FrameReceiver::Receive(const FrameHeader& header,
   const CloseReason reason = header.type == FrameType::kData ? ReceiveData(header, body, buffer)
                                                              : ReceiveFragment(header, body);
   if (reason == CloseReason::kNone && buffer->shared()) buffer->ChargeTo(leases_);
+  handler_->AfterMessages();
   return reason;
 }
 

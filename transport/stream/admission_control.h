@@ -119,7 +119,7 @@ class AdmissionControl {
     const bool crowded = queued.messages > messages_max_[lane] / 2 ||
                          queued.bytes > bytes_max_[lane] / 2 ||
                          (!is_read && budget_->IsExceededBy(2 * queue.UnitsWith(queued)));
-    if (is_read && !crowded) return true;
+    if (!crowded && (is_read || shares_.IsSettledFor(group))) return true;
     if (!is_read) {
       MutexLock lock(&mu_);
       if (!crowded) shares_.OnRoom(group);
@@ -365,7 +365,7 @@ class AdmissionControl {
 
   mutable Mutex mu_;
   AppendFlow flow_ ABSL_GUARDED_BY(mu_);
-  QueueShares shares_ ABSL_GUARDED_BY(mu_);
+  QueueShares shares_;  // Guarded by mu_, except for IsSettledFor.
   TooLargeMessage too_large_ ABSL_GUARDED_BY(mu_);
   int64_t too_large_ns_ ABSL_GUARDED_BY(mu_) = 0;
 };

@@ -5,7 +5,7 @@
 
 namespace hawser {
 
-bool MessageRun::IsMergeable(const MessageView& message) {
+bool MessageRun::IsMergeable(const MessageView& message) const {
   const bool has_other_fields = message.reject || message.reject_hint != 0 || message.vote != 0 ||
                                 message.context.data() != nullptr || message.snapshot != nullptr ||
                                 !message.responses.empty() || !message.unknown_fields.empty();
@@ -17,7 +17,8 @@ bool MessageRun::IsMergeable(const MessageView& message) {
     // A Raft can depend on the position of a change of members in its append: C-Raft 0.22 takes the
     // index of the first new entry for that of the change.
     if (entry.type != EntryType::kNormal) return false;
-    if (entry.index != ++index || !entry.unknown_fields.empty()) return false;
+    if (entry.index != ++index) return false;
+    if (fields_ == EntryFields::kKnown && !entry.unknown_fields.empty()) return false;
   }
   return true;
 }
@@ -29,7 +30,7 @@ bool MessageRun::Begin(const DecodedMessage& first) {
   entries_.clear();
   last_index_ = first.message.index;
   last_term_ = first.message.log_term;
-  Add(first);
+  Add(first.message);
   return true;
 }
 

@@ -1,7 +1,8 @@
 #ifndef HAWSER_TRANSPORT_STREAM_MESSAGE_RUN_H_
 #define HAWSER_TRANSPORT_STREAM_MESSAGE_RUN_H_
 
-// MessageRun merges consecutive appends, or responses to appends (Options::merge_runs).
+// MessageRun merges consecutive appends, or responses to appends: when they have arrived
+// (Options::merge_runs), or before they are sent (Options::flow_rules).
 
 #include <cstddef>
 #include <cstdint>
@@ -21,12 +22,15 @@ namespace hawser {
 // those that a run can represent. The run refers to the data of their entries, but not to their
 // arrays. It allocates memory only for a run that is longer than all earlier ones, and in
 // ReleaseArrays.
-// Each FrameReceiver has one instance. Not thread-safe.
+// Each FrameReceiver and each call of SendInRuns has one instance. Not thread-safe.
 class MessageRun {
  public:
+  // Whether the entries of a run can have unknown_fields.
+  enum class EntryFields : uint8_t { kKnown, kAny };
+
   // A run has at most as many entries and encoded bytes as `limits` allow for one message.
-  explicit MessageRun(const CodecLimits& limits)
-      : entries_max_(limits.entries_max), bytes_max_(limits.message_bytes_max) {}
+  explicit MessageRun(const CodecLimits& limits, EntryFields fields = EntryFields::kKnown)
+      : entries_max_(limits.entries_max), bytes_max_(limits.message_bytes_max), fields_(fields) {}
 
   bool empty() const { return originals_.messages == 0; }
 
@@ -35,7 +39,11 @@ class MessageRun {
   bool Begin(const DecodedMessage& first);
   // Adds `next` to the run. Returns false and changes nothing if `next` does not continue the run.
   // REQUIRES: !empty().
-  bool Continue(const DecodedMessage& next);
+  bool Continue(const DecodedMessage& next) {
+    // The decoder has predicted all other fields of a single entry.
+    return Continue(next.group, next.message, next.bytes, /*is_mergeable=*/next.is_single_entry);
+  }
+  bool Continue(GroupId group, const MessageView& message, size_t bytes, bool is_mergeable = false);
 
   // Returns the message that stands for the run. It is valid until the next call of Begin or
   // Continue. REQUIRES: !empty().
@@ -49,17 +57,20 @@ class MessageRun {
   // Passes the array of the merged message to `keep`. The run never changes it again.
   void ReleaseArrays(KeepArrays keep);
 
+  // Allocates the memory for the longest run.
+  void Reserve() { entries_.reserve(entries_max_); }
   void Clear() { originals_ = {}; }
 
  private:
   // Returns true if a run can represent all fields of `message`.
-  static bool IsMergeable(const MessageView& message);
-  bool ContinuesAppends(const DecodedMessage& next) const;
-  // Adds the entries of `decoded`, and counts the message.
-  void Add(const DecodedMessage& decoded);
+  bool IsMergeable(const MessageView& message) const;
+  bool ContinuesAppends(const MessageView& append, size_t bytes) const;
+  // Adds the entries of `message`, and counts it.
+  void Add(const MessageView& message);
 
   const size_t entries_max_;
   const size_t bytes_max_;
+  const EntryFields fields_;
   DecodedMessage merged_;
   std::vector<EntryView> entries_;
   // The index and the term at which the next append must begin.
@@ -68,16 +79,15 @@ class MessageRun {
   Tally originals_;
 };
 
-inline bool MessageRun::ContinuesAppends(const DecodedMessage& next) const {
-  const MessageView& append = next.message;
+inline bool MessageRun::ContinuesAppends(const MessageView& append, size_t bytes) const {
   return append.index == last_index_ && append.log_term == last_term_ &&
          entries_.size() + append.entries.size() <= entries_max_ &&
-         merged_.bytes + next.bytes <= bytes_max_;
+         merged_.bytes + bytes <= bytes_max_;
 }
 
-inline void MessageRun::Add(const DecodedMessage& decoded) {
+inline void MessageRun::Add(const MessageView& message) {
   ++originals_.messages;
-  for (const EntryView& entry : decoded.message.entries) {
+  for (const EntryView& entry : message.entries) {
     entries_.push_back(entry);
     last_index_ = entry.index;
     last_term_ = entry.term;
@@ -85,26 +95,25 @@ inline void MessageRun::Add(const DecodedMessage& decoded) {
   }
 }
 
-inline bool MessageRun::Continue(const DecodedMessage& next) {
+inline bool MessageRun::Continue(GroupId group, const MessageView& message, size_t bytes,
+                                 bool is_mergeable) {
   MessageView& run = merged_.message;
-  const MessageView& message = next.message;
   // Equal zero_fields exclude calls, and keep a field from being both 0 and not 0.
-  if (next.group != merged_.group || message.type != run.type || message.term != run.term ||
+  if (group != merged_.group || message.type != run.type || message.term != run.term ||
       message.from != run.from || message.to != run.to || message.zero_fields != run.zero_fields ||
       message.commit < run.commit) {
     return false;
   }
-  // The decoder has predicted all other fields of a single entry.
-  if (ABSL_PREDICT_FALSE(!next.is_single_entry) && !IsMergeable(message)) return false;
+  if (ABSL_PREDICT_FALSE(!is_mergeable) && !IsMergeable(message)) return false;
   if (run.type == MessageType::kApp) {
-    if (!ContinuesAppends(next)) return false;
-    merged_.bytes += next.bytes;
+    if (!ContinuesAppends(message, bytes)) return false;
+    merged_.bytes += bytes;
   } else {
     if (message.index < run.index || message.log_term != run.log_term) return false;
     run.index = message.index;
   }
   run.commit = message.commit;
-  Add(next);
+  Add(message);
   return true;
 }
 

@@ -3,6 +3,7 @@
 
 // QueueShares keeps the backlog of one group from filling a queue that all groups share.
 
+#include <atomic>
 #include <cstdint>
 #include <optional>
 
@@ -22,6 +23,14 @@ class QueueShares {
   void OnRoom(GroupId group) {
     Note(group);
     if (!added_.empty()) added_.clear();
+    const GroupId only = group == kAllGroups ? kNoGroup : group;
+    settled_.store(is_shared_ ? kAllGroups : only, std::memory_order_relaxed);
+  }
+
+  // Returns true if OnRoom would change nothing. Can be called during the other methods.
+  bool IsSettledFor(GroupId group) const {
+    const GroupId settled = settled_.load(std::memory_order_relaxed);
+    return settled == kAllGroups || (settled == group && settled != kNoGroup);
   }
 
   // Returns true if `group` may add a message of `bytes` bytes to `backlog`, which is more than
@@ -29,6 +38,7 @@ class QueueShares {
   bool Admit(GroupId group, bool is_proposal, uint64_t bytes, Tally backlog) {
     Note(group);
     if (!is_shared_) return true;
+    settled_.store(kNoGroup, std::memory_order_relaxed);
     // The backlog has moved on, so what the groups have added has left.
     if (total_.bytes > backlog.bytes || total_.messages > backlog.messages) added_.clear();
     if (added_.empty()) total_ = {};
@@ -44,6 +54,8 @@ class QueueShares {
  private:
   static constexpr uint64_t kShares = 16;
   static constexpr GroupId kProposals = ~GroupId{0};  // A group with this id has the same share.
+  static constexpr GroupId kAllGroups = ~GroupId{0};
+  static constexpr GroupId kNoGroup = kAllGroups - 1;
 
   void Note(GroupId group) {
     is_shared_ |= last_.value_or(group) != group;
@@ -52,6 +64,7 @@ class QueueShares {
 
   std::optional<GroupId> last_;
   bool is_shared_ = false;
+  std::atomic<GroupId> settled_{kNoGroup};
   absl::flat_hash_map<GroupId, Tally> added_;  // Since the queue was last half empty.
   Tally total_;                                // The sum of `added_`, unless that is empty.
 };
