@@ -81,7 +81,7 @@ struct PlainFields : raft_network_internal::CommonFields<Message> {
     if constexpr (std::is_same_v<decltype(message->snapshot.data), std::string>) {
       message->snapshot.data = std::move(data);
     } else {
-      message->snapshot.data.assign(data.begin(), data.end());
+      raft_network_internal::SetBytes<field::data>(&message->snapshot, data);
     }
     auto& metadata = message->snapshot.metadata;
     auto* const state = &metadata.conf_state;
@@ -107,7 +107,7 @@ struct PlainFields : raft_network_internal::CommonFields<Message> {
     }
     if constexpr (kEntriesHaveContext) {
       for (const auto& entry : message.entries) {
-        further->of_entries.emplace_back(entry.context.begin(), entry.context.end());
+        further->of_entries.emplace_back(raft_network_internal::ViewOfBytes(entry.context));
       }
     }
     return absl::OkStatus();
@@ -118,7 +118,7 @@ struct PlainFields : raft_network_internal::CommonFields<Message> {
     for ([[maybe_unused]] auto& entry : message->entries) {
       const std::string& context = further.of_entries.at(position++);
       if constexpr (kEntriesHaveContext) {
-        entry.context.assign(context.begin(), context.end());
+        raft_network_internal::SetBytes<field::context>(&entry, context);
       } else if (!context.empty()) {
         return false;
       }

@@ -387,6 +387,7 @@ class RaftGroups : private RaftHandler {
   void OnMessage(NodeId from, GroupId group, const MessageView& view, Lease lease) override {
     receiver_.OnMessage(from, group, view, std::move(lease));
   }
+  void AfterMessages() override { inboxes_.AnnounceMessages(); }
   void OnUnreachable(NodeId node, const LossReport& report) override {
     receiver_.OnUnreachable(node, report);
   }

@@ -96,28 +96,35 @@ class Conversion {
  public:
   // Adds the further fields of `message` to `view`, which ViewOf has made with `storage->entries`.
   static absl::Status AddFurther(const Message& message, ViewStorage* storage, MessageView* view) {
+    if constexpr (kInherits && kIsProtobuf<Message>) {
+      if (IsOrdinary(message) && !HasEntryTypeFrom(kFirstOwnType, *view)) return absl::OkStatus();
+    }
     if (absl::Status status = Find(message, *view, storage); !status.ok()) return status;
     const bool own_types = HasEntryTypeFrom(kFirstOwnType, *view);
     if (!own_types && !HasBytes(storage->further) && !HasBytes(storage->beside)) {
       return absl::OkStatus();
     }
     if (kInherits && !own_types && !HasUnknownFields(*view)) {
-      std::swap(storage->further, storage->beside);
+      PutFurther(&storage->beside, &storage->entries, view);
+      return absl::OkStatus();
     }
     if (absl::Status status = CheckRoom(*storage, *view); !status.ok()) return status;
-    if (HasBytes(storage->further)) PutFurther(storage, view);
+    if (HasBytes(storage->further)) PutFurther(&storage->further, &storage->entries, view);
     if (own_types || HasBytes(storage->beside)) PutCompanions(storage, view);
     return absl::OkStatus();
   }
 
-  // Returns the message of `view`, which is no snapshot, or nothing if it would lack a field.
-  static std::optional<Message> Read(const MessageView& view) {
+  // Returns the message of `view`, which is no snapshot. Clears `is_whole` if it lacks a field. An
+  // optional would cost a move, which for protobuf takes as long as making the message.
+  static Message Read(const MessageView& view, bool* is_whole) {
     const bool has_data = view.snapshot != nullptr && !view.snapshot->data.empty();
-    if (view.type == MessageType::kSnap || has_data) return std::nullopt;
+    *is_whole = view.type != MessageType::kSnap && !has_data;
+    if (!*is_whole) return Message{};
+    if (!HasRareFields(view)) return Fields::CopyOf(view);
     ArrivedFields arrived;
     std::optional<Message> message = Begin(view, &arrived);
-    if (message.has_value() && !Complete(arrived, &*message)) message.reset();
-    return message;
+    *is_whole = message.has_value() && Complete(arrived, &*message);
+    return *is_whole ? *std::move(message) : Message{};
   }
 
   // Returns the message of `view` without its snapshot and its further fields, which go to the

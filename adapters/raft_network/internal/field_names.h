@@ -138,7 +138,10 @@ void SetNumber(T* part, uint64_t number) {
 // Sets a field that is a std::string or a vector of bytes.
 template <typename Field, typename T>
 void SetBytes(T* part, absl::string_view bytes) {
-  Field::Set(part, ValueOf<Field, T>(bytes.begin(), bytes.end()));
+  using Bytes = ValueOf<Field, T>;
+  // From iterators of another type, a vector would copy one byte at a time.
+  const auto* const begin = reinterpret_cast<const typename Bytes::value_type*>(bytes.data());
+  Field::Set(part, Bytes(begin, begin + bytes.size()));
 }
 
 }  // namespace hawser::raft_network_internal

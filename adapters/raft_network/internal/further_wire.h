@@ -34,8 +34,8 @@ inline constexpr absl::string_view kOwnTypesMark = "\xfa\x7f\x01\x07\xf0\x7f\x01
 // The memory to which the view of one message refers, besides the message.
 struct ViewStorage {
   std::vector<EntryView> entries;
-  FurtherFields further;  // Travels in `unknown_fields`.
-  FurtherFields beside;   // Travels in companions.
+  FurtherFields further;  // Of the application. Travels in `unknown_fields`.
+  FurtherFields beside;   // Of the default conversion. Travels there too, or else in companions.
   std::vector<absl::string_view> companions;
 };
 
@@ -84,9 +84,7 @@ inline constexpr uint8_t kFirstOwnType = 3;
 inline absl::string_view Wrap(absl::string_view tag, std::string* bytes) {
   if (bytes->empty()) return {};
   std::string head(tag);
-  size_t size = bytes->size();
-  for (; size > 0x7f; size >>= 7) head.push_back(static_cast<char>(size | 0x80));
-  head.push_back(static_cast<char>(size));
+  AppendVarint(bytes->size(), &head);
   return bytes->insert(0, head);
 }
 
@@ -109,14 +107,13 @@ inline void OwnEntries(std::vector<EntryView>* entries, MessageView* view) {
   view->entries = *entries;
 }
 
-// Adds `storage->further`, whose `of_entries` is empty or fits the entries, to `view`.
-inline void PutFurther(ViewStorage* storage, MessageView* view) {
-  FurtherFields& further = storage->further;
-  view->unknown_fields = Wrap(kFurtherTag, &further.of_message);
-  if (further.of_entries.empty()) return;
-  OwnEntries(&storage->entries, view);
-  for (size_t i = 0; i < further.of_entries.size(); ++i) {
-    storage->entries[i].unknown_fields = Wrap(kFurtherTag, &further.of_entries[i]);
+// Adds `further`, whose `of_entries` is empty or fits the entries, to `view`.
+inline void PutFurther(FurtherFields* further, std::vector<EntryView>* entries, MessageView* view) {
+  view->unknown_fields = Wrap(kFurtherTag, &further->of_message);
+  if (further->of_entries.empty()) return;
+  OwnEntries(entries, view);
+  for (size_t i = 0; i < further->of_entries.size(); ++i) {
+    (*entries)[i].unknown_fields = Wrap(kFurtherTag, &further->of_entries[i]);
   }
 }
 
@@ -152,6 +149,7 @@ inline void TakeFurther(MessageView* view, std::vector<EntryView>* entries,
     return std::string(bytes);
   };
   further->of_message = take(&view->unknown_fields);
+  further->of_entries.reserve(entries->size());
   for (EntryView& entry : *entries) further->of_entries.push_back(take(&entry.unknown_fields));
 }
 

@@ -127,7 +127,8 @@ class Inboxes {
   // --- Arrivals ---
 
   // Queues a received message that holds `bytes`, or drops it. Returns false and leaves `arrival`
-  // as it is if the message must be copied first.
+  // as it is if the message must be copied first. Only the event loop may call this method, and
+  // must call AnnounceMessages afterwards.
   bool Put(Arrival<Message>* arrival, size_t bytes, InboxBytes limits) {
     const MessageView& view = arrival->message.view();
     std::unique_lock<std::mutex> lock(mutex_);
@@ -153,8 +154,23 @@ class Inboxes {
     } else {
       ++inbox.dropped.overflow;
     }
-    Announce(thread, &lock);
+    if (polled_.load() != nullptr) {
+      Announce(thread, &lock);  // The thread usually runs the event loop itself.
+    } else if (!inbox.has_work.load(std::memory_order_relaxed) && !inbox.is_unannounced) {
+      inbox.is_unannounced = true;
+      unannounced_.push_back(thread);
+    }
     return true;
+  }
+
+  // Wakes the threads for which Put has queued messages. A thread that was woken for each message
+  // would take it at once, and sleep again before the next one.
+  void AnnounceMessages() {
+    for (const int thread : unannounced_) {
+      std::unique_lock<std::mutex> lock(mutex_);
+      if (std::exchange(inboxes_[thread].is_unannounced, false)) Announce(thread, &lock);
+    }
+    unannounced_.clear();
   }
 
   // Queues `work` for the thread of `replica`. It does not run after the replica was removed.
@@ -191,7 +207,7 @@ class Inboxes {
     if (inbox.taken.empty()) inbox.taken.swap(inbox.waiting);
     std::move(inbox.waiting.begin(), inbox.waiting.end(), std::back_inserter(inbox.taken));
     inbox.waiting.clear();
-    inbox.has_work = false;
+    inbox.has_work = inbox.is_unannounced = false;
     inbox.backlog.Clear();
     inbox.bytes = 0;
     return std::exchange(inbox.dropped, {});
@@ -216,6 +232,7 @@ class Inboxes {
     size_t bytes = 0;
     Dropped dropped;
     std::atomic<bool> has_work{false};
+    bool is_unannounced = false;  // Put has left it to AnnounceMessages to set `has_work`.
     std::condition_variable arrived;
   };
 
@@ -245,6 +262,7 @@ class Inboxes {
   mutable std::mutex mutex_;
   std::unordered_map<GroupId, Shared> replicas_;
   std::vector<Inbox> inboxes_;
+  std::vector<int> unannounced_;  // Belongs to the event loop.
   const std::function<void(int)> wake_;
   const bool keeps_unknown_;
   std::atomic<Transport*> polled_{nullptr};

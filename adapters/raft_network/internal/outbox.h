@@ -47,7 +47,8 @@ class Outbox {
   // Finish. Moves from a message or a vector that is an rvalue.
   template <typename Messages>
   void Add(GroupId group, Messages&& messages) {
-    const Shared replica = parts_.inboxes->Find(group);
+    if (last_ == nullptr || last_->group() != group) last_ = parts_.inboxes->Find(group);
+    const Shared& replica = last_;
     if (replica == nullptr) {
       return parts_.warnings->Repeat(
           "no group", absl::StrCat("messages of group ", group,
@@ -147,6 +148,7 @@ class Outbox {
 
   const Parts parts_;
   std::unique_ptr<Sender> sender_;
+  Shared last_;  // The replica of the last call of Add, or null.
 };
 
 }  // namespace hawser::raft_network_internal

@@ -24,6 +24,19 @@ inline std::optional<uint64_t> TakeVarint(absl::string_view* bytes) {
   return std::nullopt;
 }
 
+inline void AppendVarint(uint64_t number, std::string* bytes) {
+  for (; number > 0x7f; number >>= 7) bytes->push_back(static_cast<char>(number | 0x80));
+  bytes->push_back(static_cast<char>(number));
+}
+
+// Appends a field that has a length to `bytes`, unless `value` is empty.
+inline void AppendField(uint64_t tag, absl::string_view value, std::string* bytes) {
+  if (value.empty()) return;
+  AppendVarint(tag, bytes);
+  AppendVarint(value.size(), bytes);
+  bytes->append(value.data(), value.size());
+}
+
 // Removes a field from the front of `bytes`, and returns its number. Returns nothing at the end,
 // and for a group or a malformed field.
 inline std::optional<uint64_t> TakeField(absl::string_view* bytes) {

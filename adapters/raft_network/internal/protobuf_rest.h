@@ -4,7 +4,7 @@
 // Finds the fields of a protobuf message that the conversion does not know.
 //
 // The lite runtime cannot list the fields of a class. But a message has further fields only if it
-// is larger than its known fields, so only such a message is copied and serialized without them.
+// is larger than its known fields, so only such a message is serialized without them.
 
 #include <cstddef>
 #include <cstdint>
@@ -14,6 +14,7 @@
 #include "adapters/raft_network/further_fields.h"
 #include "adapters/raft_network/internal/field_names.h"
 #include "adapters/raft_network/internal/protobuf_bytes.h"
+#include "adapters/raft_network/internal/protobuf_filter.h"
 
 namespace hawser::raft_network_internal {
 
@@ -27,6 +28,16 @@ constexpr size_t NestedSize(size_t bytes) { return 1 + VarintSize(bytes) + bytes
 template <typename Field, typename T>
 using Presence = decltype(Field::IsSet(std::declval<const T&>()));
 
+// Returns the tag of the only field that `set` sets in a T.
+template <typename T, typename Set>
+uint64_t TagOf(Set set) {
+  T part;
+  set(&part);
+  const std::string bytes = part.SerializePartialAsString();
+  absl::string_view rest = bytes;
+  return TakeVarint(&rest).value_or(0);
+}
+
 // The fields of T that the conversion knows, without nested messages.
 template <typename T, typename... Fields>
 class KnownFields {
@@ -39,7 +50,8 @@ class KnownFields {
 
   static constexpr bool kExist = (kHas<Fields, T> && ...);
 
-  static void Clear(T* part) { (Fields::Clear(part), ...); }
+  // Lets `filter` drop those of these fields that `part` has.
+  static void DropIn(const T& part, FieldFilter* filter) { (Drop<Fields>(part, filter), ...); }
 
  private:
   template <typename Field>
@@ -56,6 +68,23 @@ class KnownFields {
     }
     if constexpr (kDetected<Presence, Field, T>) is_set = Field::IsSet(part);
     return is_set ? size : 0;
+  }
+
+  template <typename Field>
+  static void Drop(const T& part, FieldFilter* filter) {
+    static const uint64_t tag = TagOf<T>(&SetToOne<Field>);
+    if (SizeOf<Field>(part) != 0) filter->Drop(tag);
+  }
+
+  template <typename Field>
+  static void SetToOne(T* part) {
+    if constexpr (std::is_class_v<ValueOf<Field, T>>) {
+      SetBytes<Field>(part, "1");
+    } else if constexpr (std::is_enum_v<ValueOf<Field, T>> && kDetected<Presence, Field, T>) {
+      Field::Set(part, Field::Get(*part));  // The enum of proto2 may lack the number 1.
+    } else {
+      SetNumber<Field>(part, 1);
+    }
   }
 
   template <typename Field>
@@ -132,27 +161,45 @@ size_t KnownSizeOfSnapshot(const Snapshot& snapshot) {
   return snapshot.has_metadata() ? data + NestedSize(snapshot.metadata().ByteSizeLong()) : data;
 }
 
-// Returns the serialized further fields of `entry`.
+// The next three functions need the cached sizes that ByteSizeLong sets.
+
+// Stores the serialized further fields of `entry` in the empty `rest`.
 template <typename Entry>
-std::string RestOfEntry(const Entry& entry) {
-  Entry rest = entry;
-  KnownOfEntry<Entry>::Clear(&rest);
-  return rest.SerializePartialAsString();
+void FindRestOfEntry(const Entry& entry, std::string* rest) {
+  FieldFilter filter(rest);
+  KnownOfEntry<Entry>::DropIn(entry, &filter);
+  SerializeTo(entry, &filter);
+}
+
+template <typename Snapshot>
+std::string RestOfSnapshot(const Snapshot& snapshot) {
+  static const uint64_t metadata_tag =
+      TagOf<Snapshot>([](Snapshot* part) { part->mutable_metadata(); });
+  std::string rest;
+  FieldFilter filter(&rest);
+  KnownFields<Snapshot, field::data>::DropIn(snapshot, &filter);
+  if (snapshot.has_metadata()) filter.Drop(metadata_tag);
+  SerializeTo(snapshot, &filter);
+  return rest;
 }
 
 // Returns the serialized further fields of `message` and, if `is_snap`, of its snapshot. The
 // snapshot of another message is a further field itself, unless it is empty.
 template <typename Message>
 std::string RestOfMessage(const Message& message, bool is_snap) {
-  Message rest = message;
-  KnownOfMessage<Message>::Clear(&rest);
-  rest.clear_entries();
-  if (is_snap) {
-    rest.mutable_snapshot()->clear_data();
-    rest.mutable_snapshot()->clear_metadata();
+  static const uint64_t entries_tag = TagOf<Message>([](Message* part) { part->add_entries(); });
+  static const uint64_t snapshot_tag =
+      TagOf<Message>([](Message* part) { part->mutable_snapshot(); });
+  std::string rest;
+  if (is_snap && message.has_snapshot()) {
+    AppendField(snapshot_tag, RestOfSnapshot(message.snapshot()), &rest);
   }
-  if (is_snap ? rest.snapshot().ByteSizeLong() == 0 : !HasSnapshot(rest)) rest.clear_snapshot();
-  return rest.SerializePartialAsString();
+  FieldFilter filter(&rest);
+  KnownOfMessage<Message>::DropIn(message, &filter);
+  filter.Drop(entries_tag, message.entries_size());
+  if (message.has_snapshot() && (is_snap || !HasSnapshot(message))) filter.Drop(snapshot_tag);
+  SerializeTo(message, &filter);
+  return rest;
 }
 
 // Stores the further fields of `message` and of its entries in `further`.
@@ -170,7 +217,7 @@ void FindFurther(const Message& message, bool is_snap, FurtherFields* further) {
     known += NestedSize(entry_size);
     if (kUsualSizes && entry_size == KnownOfEntry<Entry>::SizeIn(entry)) continue;
     further->of_entries.resize(message.entries_size());
-    further->of_entries[i] = RestOfEntry(entry);
+    FindRestOfEntry(entry, &further->of_entries[i]);
   }
   if (message.has_snapshot() && (is_snap || !HasSnapshot(message))) {
     known += NestedSize(KnownSizeOfSnapshot(message.snapshot()));
@@ -183,12 +230,8 @@ void FindFurther(const Message& message, bool is_snap, FurtherFields* further) {
 template <typename T>
 bool MergeRest(const std::string& rest, const std::string& present, T* part) {
   if (rest.empty()) return true;
-  T parsed;
-  if (!parsed.ParsePartialFromString(present.empty() ? rest : WithoutFieldsOf(present, rest))) {
-    return false;
-  }
-  part->MergeFrom(parsed);
-  return true;
+  return present.empty() ? MergeBytes(rest, part)
+                         : MergeBytes(WithoutFieldsOf(present, rest), part);
 }
 
 // Adds `further` to `message`. Returns false if the bytes are malformed.

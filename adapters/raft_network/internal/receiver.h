@@ -9,7 +9,6 @@
 #include <functional>
 #include <memory>
 #include <new>
-#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -92,9 +91,9 @@ class Receiver {
     if (inboxes().Put(&arrival, bytes, limits)) return;
     arrival.charge = transport()->Charge(from, group, bytes);
     if (arrival.charge == nullptr) return WarnOfMemory(group, view);
-    std::optional<Message> copy = Read(group, view);
-    if (!copy.has_value()) return;
-    arrival.copy = std::make_unique<Message>(*std::move(copy));
+    bool is_whole = false;
+    arrival.copy = std::make_unique<Message>(Read(group, view, &is_whole));
+    if (!is_whole) return;
     arrival.message = OwnedMessage(NumbersOf(view), Lease());
     inboxes().Put(&arrival, bytes, limits);
   }
@@ -171,19 +170,20 @@ class Receiver {
     if (arrival.to != nullptr && arrival.to->thread() != thread) return;
     if (arrival.work) return std::move(arrival.work)();
     const MessageView& view = arrival.message.view();
-    std::optional<Message> message =
-        arrival.copy ? std::optional(std::move(*arrival.copy)) : Read(arrival.group, view);
-    if (!message.has_value()) return;
-    if (arrival.to != nullptr) return Step(arrival.to, arrival.from, view, *std::move(message));
+    bool is_whole = true;
+    Message message =
+        arrival.copy ? Message(std::move(*arrival.copy)) : Read(arrival.group, view, &is_whole);
+    if (!is_whole) return;
+    if (arrival.to != nullptr) return Step(arrival.to, arrival.from, view, std::move(message));
     auto replica = inboxes().Find(arrival.group);
     // The group can have moved since the message has arrived.
     if (inboxes().ThreadOf(arrival.group, replica.get()) != thread) return;
     if (replica == nullptr || !replica->Accepts(view.to)) {
-      on_unknown_(arrival.group, arrival.from, *message);
+      on_unknown_(arrival.group, arrival.from, message);
       replica = inboxes().Find(arrival.group);
     }
     if (replica != nullptr && replica->Accepts(view.to) && replica->thread() == thread) {
-      Step(replica.get(), arrival.from, view, *std::move(message));
+      Step(replica.get(), arrival.from, view, std::move(message));
     }
   }
 
@@ -221,20 +221,25 @@ class Receiver {
     LookForLeader(transport(), parts_.options->node_id, replica, from, view);
   }
 
-  std::optional<Message> Read(GroupId group, const MessageView& view) {
-    std::optional<Message> message;
+  // Clears `is_whole`, and logs why, if the result must be dropped.
+  Message Read(GroupId group, const MessageView& view, bool* is_whole) {
 #ifdef __cpp_exceptions
     // The transport has seen memory for this copy, but the application can have used it since.
     try {
-      message = Conversion<Message, Fields>::Read(view);
+      return Convert(group, view, is_whole);
     } catch (const std::bad_alloc&) {
       WarnOfMemory(group, view);
-      return message;
+      *is_whole = false;
+      return Message{};
     }
 #else
-    message = Conversion<Message, Fields>::Read(view);
+    return Convert(group, view, is_whole);
 #endif
-    if (!message.has_value()) {
+  }
+
+  Message Convert(GroupId group, const MessageView& view, bool* is_whole) {
+    Message message = Conversion<Message, Fields>::Read(view, is_whole);
+    if (!*is_whole) {
       parts_.warnings->Repeat(
           "further fields",
           absl::StrCat("a message of ", MemberName(group, view.from),

@@ -4,7 +4,6 @@
 // Passes messages other than snapshots to the transport, and handles its refusals.
 
 #include <cstddef>
-#include <deque>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -42,12 +41,13 @@ class Sender {
     transport_ = transport;
     warnings_ = warnings;
     storages_used_ = 0;
+    messages_max_ = kFirstBatchMessages;
   }
 
-  // Returns storage for the view of one more message, which stays valid until Finish.
+  // Returns storage for the view of one more message, which must be the next one for Add.
   ViewStorage* NewStorage() {
-    if (storages_used_ == storages_.size()) storages_.emplace_back();
-    ViewStorage* const storage = &storages_[storages_used_++];
+    if (storages_used_ == storages_.size()) storages_.push_back(std::make_unique<ViewStorage>());
+    ViewStorage* const storage = storages_[storages_used_++].get();
     storage->entries.clear();
     return storage;
   }
@@ -56,7 +56,7 @@ class Sender {
   void Add(NodeId node, GroupId group, const MessageView& view) {
     batch_.push_back({node, group, view, {}});
     batch_bytes_ += EntryBytes(view);
-    if (batch_bytes_ >= kBatchBytes) Flush();
+    if (batch_bytes_ >= kBatchBytes || batch_.size() >= messages_max_) Flush();
   }
 
   // Sends a message behind those that were added. `owner` keeps its bytes valid until they are
@@ -87,8 +87,11 @@ class Sender {
   }
 
  private:
-  // A larger batch would save no time.
+  // A larger batch would save no time, and its views would leave the processor's cache.
   static constexpr size_t kBatchBytes = 256 << 10;
+  static constexpr size_t kBatchMessages = 1024;
+  // The followers work on these messages while the rest of a long Ready is converted.
+  static constexpr size_t kFirstBatchMessages = 32;
 
   void Flush() {
     if (batch_.size() == 1) {
@@ -98,7 +101,8 @@ class Sender {
     }
     for (const BatchMessage& each : batch_) OnResult(each.group, each.message, each.result);
     batch_.clear();
-    batch_bytes_ = 0;
+    batch_bytes_ = storages_used_ = 0;
+    messages_max_ = kBatchMessages;
   }
 
   void OnResult(GroupId group, const MessageView& view, SendResult result) {
@@ -124,10 +128,11 @@ class Sender {
 
   Transport* transport_ = nullptr;
   Warnings* warnings_ = nullptr;
-  std::deque<ViewStorage> storages_;
+  std::vector<std::unique_ptr<ViewStorage>> storages_;
   size_t storages_used_ = 0;
   std::vector<BatchMessage> batch_;
   size_t batch_bytes_ = 0;
+  size_t messages_max_ = 0;
   Unreachable unreachable_;
 };
 

@@ -138,6 +138,12 @@ absl::Status ReserveData(uint64_t bytes, uint64_t bytes_max, Bytes* data) {
   }
   munmap(trial, bytes + kHeadroomBytes);
   data->reserve(bytes);
+  // Faults of small pages would take longer than the transfer. This is only a hint.
+  constexpr size_t kHugePageBytes = 2 << 20;
+  void* pages = data->data();
+  if (size_t size = bytes; std::align(kHugePageBytes, kHugePageBytes, pages, size) != nullptr) {
+    madvise(pages, size - size % kHugePageBytes, MADV_HUGEPAGE);
+  }
   return absl::OkStatus();
 }
 

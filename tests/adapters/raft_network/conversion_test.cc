@@ -1,6 +1,8 @@
 #include "adapters/raft_network/internal/conversion.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <sys/resource.h>
 
 #include <cstdint>
 #include <optional>
@@ -41,6 +43,13 @@ MessageView SentView(const Message& message, ViewStorage* storage) {
   EXPECT_TRUE((Conversion<Message, Fields>::AddFurther(message, storage, &view).ok()));
   EXPECT_TRUE(IsEncodable(view));
   return view;
+}
+
+template <typename Converter>
+bool IsReadable(const MessageView& view) {
+  bool is_whole = false;
+  Converter::Read(view, &is_whole);
+  return is_whole;
 }
 
 ports::Message Append(uint64_t number) {
@@ -94,6 +103,43 @@ TEST(ProtobufFieldsTest, FullRuntimeFindsVoteResponsesAndUnknownFields) {
   for (const raftpb::Message& each : messages) {
     EXPECT_EQ(Carried(each).SerializeAsString(), each.SerializeAsString());
   }
+}
+
+TEST(ProtobufFieldsTest, UnknownFieldsOfEachWireTypeArriveEvenWithTheNumberOfAKnownField) {
+  raftpb::Message message;
+  message.add_entries()->set_data(std::string(5000, 'd'));
+  message = Carried(message);
+  for (google::protobuf::UnknownFieldSet* const fields :
+       {message.mutable_unknown_fields(), message.mutable_entries(0)->mutable_unknown_fields()}) {
+    fields->AddFixed32(4, 0x80808080);
+    fields->AddFixed64(2, UINT64_MAX);
+    fields->AddLengthDelimited(30, std::string(3000, 'u'));
+    google::protobuf::UnknownFieldSet* const group = fields->AddGroup(31);
+    group->AddVarint(2, 300);
+    group->AddGroup(1)->AddLengthDelimited(4, "not the data");
+  }
+  message.mutable_entries(0)->mutable_unknown_fields()->AddVarint(1, 99);  // No such type exists.
+  EXPECT_TRUE(Carried(message).SerializeAsString() == message.SerializeAsString());
+}
+
+TEST(ProtobufFieldsTest, FurtherFieldsCauseNoCopyOfAnEntryOrASnapshot) {
+  const auto page_faults = [] {
+    rusage usage = {};
+    getrusage(RUSAGE_THREAD, &usage);
+    return usage.ru_minflt;
+  };
+  ports::Message message;
+  message.set_request_snapshot(1);
+  message.add_entries()->set_data(std::string(64 << 20, 'd'));
+  message.mutable_entries(0)->set_context("context");
+  message.mutable_snapshot()->set_data(std::string(64 << 20, 's'));
+  message.mutable_snapshot()->set_file("name");
+  FurtherFields further;
+  const int64_t before = page_faults();
+  FindFurther(message, /*is_snap=*/true, &further);
+  EXPECT_LT(page_faults() - before, 1000);  // A copy has 16,384 pages.
+  EXPECT_THAT(further.of_entries, ::testing::ElementsAre("\x32\007context"));
+  EXPECT_EQ(further.of_message, "\x4a\x06\x1a\x04name\x68\x01");
 }
 
 TEST(ProtobufFieldsTest, FurtherFieldIsFoundBesideFixedNumbers) {
@@ -217,8 +263,10 @@ TEST(ProtobufFieldsTest, FurtherFieldsArriveWithAStructThatHidesItsBase) {
   message.mutable_entries(1)->set_context("context");
   ViewStorage storage;
   const MessageView view = SentView<HidingFields>(message, &storage);
-  const auto copy = Conversion<ports::Message, HidingFields>::Read(view);
-  EXPECT_TRUE(copy.value_or(ports::Message()).SerializeAsString() == message.SerializeAsString());
+  bool is_whole = false;
+  const auto copy = Conversion<ports::Message, HidingFields>::Read(view, &is_whole);
+  EXPECT_TRUE(is_whole);
+  EXPECT_TRUE(copy.SerializeAsString() == message.SerializeAsString());
 }
 
 TEST(ProtobufFieldsTest, EntryTypesAbove2ArriveWithFurtherFields) {
@@ -238,7 +286,7 @@ TEST(ProtobufFieldsTest, MessageWithAFieldThatTheReceiverWouldDropIsNotRead) {
   EntryView entry;
   entry.unknown_fields = "\x30\x01";
   std::vector<MessageView> views(6);
-  EXPECT_TRUE(Default::Read(views[0]).has_value());
+  EXPECT_TRUE(IsReadable<Default>(views[0]));
   views[0].vote = 1;
   views[1].unknown_fields = "\xa0\x01\x01";
   views[2].entries = {&entry, 1};
@@ -246,7 +294,7 @@ TEST(ProtobufFieldsTest, MessageWithAFieldThatTheReceiverWouldDropIsNotRead) {
   views[4].snapshot = &snapshot;
   views[5].type = MessageType::kSnap;
   for (const MessageView& view : views) {
-    EXPECT_FALSE(Default::Read(view).has_value()) << &view - views.data();
+    EXPECT_FALSE(IsReadable<Default>(view)) << &view - views.data();
   }
 }
 
@@ -397,7 +445,7 @@ TEST(PlainFieldsTest, FieldsWithoutSetFurtherReadNoMessageWithFurtherFields) {
   ViewStorage storage;
   const Simple message = AppendWithOptionalFields();
   const MessageView view = SentView<PlainFields<Simple>>(message, &storage);
-  EXPECT_FALSE((Conversion<Simple, CommonFields<Simple>>::Read(view).has_value()));
+  EXPECT_FALSE((IsReadable<Conversion<Simple, CommonFields<Simple>>>(view)));
 }
 
 TEST(PlainFieldsTest, SnapshotWithAnotherNumberArrives) {
