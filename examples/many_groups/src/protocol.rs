@@ -30,6 +30,10 @@ pub enum Request {
     Delete,
     /// Returns the number of groups that are awake on the node.
     CountAwake,
+    /// Returns the number of peers that the node hears.
+    CountHeard,
+    /// Returns the index of the last entry that the replica of the node has.
+    LastIndex,
     /// Raises the counter to this value if it is one less, and returns the counter.
     Write(u64),
     /// Adds a node to the group as a learner.
@@ -65,6 +69,8 @@ impl Request {
             Self::AddLearner(node) => (6, node),
             Self::Promote(node) => (7, node),
             Self::Remove(node) => (8, node),
+            Self::CountHeard => (9, 0),
+            Self::LastIndex => (10, 0),
         };
         [id, group, kind, argument]
     }
@@ -81,6 +87,8 @@ impl Request {
             (6, node @ 1..=NODE_MAX) => Self::AddLearner(node),
             (7, node @ 1..=NODE_MAX) => Self::Promote(node),
             (8, node @ 1..=NODE_MAX) => Self::Remove(node),
+            (9, _) => Self::CountHeard,
+            (10, _) => Self::LastIndex,
             _ => return Err(io::Error::other(format!("invalid request {kind} with argument {argument}"))),
         };
         Ok((id, group, request))

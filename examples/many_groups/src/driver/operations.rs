@@ -7,6 +7,8 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
 impl Client {
     /// Creates groups, and spreads their leaders over the voters.
     pub fn create(&mut self, groups: Range<u64>, voters: &[u64]) -> Result<()> {
@@ -40,16 +42,45 @@ impl Client {
 
     /// Waits until no group is awake on these nodes.
     pub fn wait_for_sleep(&mut self, nodes: &[u64]) -> Result<()> {
+        self.wait_for_count(nodes, Request::CountAwake, 0)
+    }
+
+    /// Waits until these nodes hear each other.
+    pub fn wait_for_streams(&mut self, nodes: &[u64]) -> Result<()> {
+        self.wait_for_count(nodes, Request::CountHeard, nodes.len() as u64 - 1)
+    }
+
+    /// Fails unless the replicas on these nodes have all entries of their groups within `patience`.
+    pub fn wait_for_entries(&mut self, groups: Range<u64>, nodes: &[u64], patience: Duration) -> Result<()> {
+        let started = Instant::now();
+        let on_nodes = |group| nodes.iter().map(move |&node| call(Some(node), group, Request::LastIndex));
+        loop {
+            let is_last_try = started.elapsed() > patience;
+            let indexes = self.call_all(groups.clone().flat_map(on_nodes))?;
+            let differ = |of_group: &&[Option<u64>]| of_group.iter().any(|index| *index != of_group[0]);
+            match indexes.chunks(nodes.len()).filter(differ).count() {
+                0 => return Ok(()),
+                count if is_last_try => {
+                    return Err(format!("a follower lacks entries in {count} groups").into())
+                }
+                _ => std::thread::sleep(POLL_INTERVAL),
+            }
+        }
+    }
+
+    fn wait_for_count(&mut self, nodes: &[u64], request: Request, wanted: u64) -> Result<()> {
         let started = Instant::now();
         loop {
-            let awake = self.call_all(nodes.iter().map(|&node| call(Some(node), 0, Request::CountAwake)))?;
-            if awake.iter().all(|&count| count == Some(0)) {
+            let counts = self.call_all(nodes.iter().map(|&node| call(Some(node), 0, request)))?;
+            if counts.iter().all(|&count| count == Some(wanted)) {
                 return Ok(());
             }
             if started.elapsed() > PATIENCE {
-                return Err(format!("groups are still awake on the nodes {nodes:?}: {awake:?}").into());
+                return Err(
+                    format!("{request:?} gives {counts:?} on the nodes {nodes:?}, not {wanted}").into()
+                );
             }
-            std::thread::sleep(Duration::from_millis(20));
+            std::thread::sleep(POLL_INTERVAL);
         }
     }
 

@@ -29,6 +29,10 @@ impl Peers {
         self.0.get(&node).is_some_and(|peer| peer.is_heard)
     }
 
+    pub fn heard_count(&self) -> usize {
+        self.0.values().filter(|peer| peer.is_heard).count()
+    }
+
     pub fn is_gone(&self, node: u64) -> bool {
         self.0.get(&node).is_some_and(|peer| peer.is_gone)
     }
