@@ -42,8 +42,8 @@ target_compile_options(bench_check PRIVATE -Og)
 add_executable(replicate ${sources} baselines/epoll_set.cc ${hawser_tree}/codec/msgapp_v2.cc
   baselines/tls_stream.cc ${hawser_tree}/tools/packaging/cmake/without_admin/admin_server.cc
   ${hawser_tree}/tools/packaging/cmake/without_libraries/library_contestants.cc)
-target_link_libraries(replicate PRIVATE bench_check bench_support OpenSSL::SSL OpenSSL::Crypto
-  ${CMAKE_DL_LIBS})
+target_link_libraries(replicate PRIVATE bench_check bench_support hawser::raft_network hawser::raftpb
+  OpenSSL::SSL OpenSSL::Crypto ${CMAKE_DL_LIBS})
 hawser_benchmark(replicate)
 target_compile_definitions(replicate PRIVATE HAWSER_VERSION="${PROJECT_VERSION}")
 # The file has its installed name. The scripts of this directory use the name that Bazel gives it.

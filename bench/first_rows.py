@@ -26,6 +26,7 @@ FAULTS = ratios.ROUNDS_MIN
 GAP_MS = 300
 # At this many writes a second, all members sleep between two of them.
 OCCASIONAL_RATE = 2000
+NETWORKS = {"RDMA": "hawser_rdma_network", "gRPC": "hawser_network"}
 LINKS = {100: "100 Mbit/s", 1000: "1 Gbit/s"}
 # Entries are random parts of so many bytes, which is much more than the history of a stream.
 ORDERS_BYTES = 32 << 20
@@ -163,43 +164,42 @@ def _card_for_polling(programs: Path) -> Path:
     return card
 
 
-def _commit_row(programs: Path, name: str, contestants: tuple[str, str], turns_per_start: int,
-                *flags: str) -> Row:
-    """Returns the median commit times of a contestant on the card, and of one on gRPC."""
+def _network_rows(programs: Path, unit: str, load: str, flag: str) -> list[Row]:
+    """Returns the rows of RaftNetwork on both links, for a time in us or for a rate."""
+    is_rate, turns_per_start = unit.endswith("/s"), 5
     card = _card_for_polling(programs)
     with tempfile.TemporaryDirectory() as directory:
-        series, _ = _replicate(programs, "p50_us", f"--contestants={','.join(contestants)}",
-                               f"--turns={turns_per_start}", *flags,
-                               variables=(f"HAWSER_CARD={directory}", f"LD_PRELOAD={card}"))
-    rdma, grpc = (series[each] for each in contestants)
-    note = (f"{name}: {rdma.count(0)} of {len(rdma)} measurements were left out, because a stream "
-            "fell back to gRPC.")
-    return compared(name, "Hawser on gRPC", rdma, grpc, turns_per_start)._replace(
-        note=note if 0 in rdma else "")
+        series, _ = _replicate(
+            programs, "entries_per_second" if is_rate else "p50_us", flag,
+            f"--contestants={','.join(NETWORKS.values())},tcp_network", "--tls",
+            "--entry_bytes=256", "--placement=split", "--storage=copy", "--seconds=0.05",
+            "--rounds=5", f"--turns={turns_per_start}",
+            variables=(f"HAWSER_CARD={directory}", f"LD_PRELOAD={card}"))
+    rows = []
+    for link, contestant in NETWORKS.items():
+        name, ours = f"{unit}, {link}, TLS, {load}", series[contestant]
+        note = (f"{name}: {ours.count(0)} of {len(ours)} measurements were left out, because a "
+                "stream fell back to gRPC.")
+        rows.append(compared(name, "TCP with protobuf", ours, series["tcp_network"],
+                             turns_per_start)._replace(more_is_better=is_rate,
+                                                       note=note if 0 in ours else ""))
+    return rows
 
 
-def commit_time(programs: Path) -> list[Row]:
-    """The median time until one follower has acknowledged an entry of 64 bytes, without a Raft.
+def raft_network(programs: Path) -> list[Row]:
+    """Three members with the Ready loop of a port of etcd-raft commit entries of 256 bytes.
 
-    Both nodes poll, each on its own core, and so do those of the baseline over gRPC on loopback.
+    RaftNetwork has its default options and mutual TLS. The baseline has TLS too, and needs one
+    system call for each Ready and peer. The leader has one core, and the followers share another.
     """
-    return [_commit_row(programs, "commit in us, emulated RDMA, polled", ("hawser_rdma", "hawser"),
-                        1, "--depth=1", "--followers=1", "--placement=spin", "--seconds=0.1",
-                        "--rounds=7")]
-
-
-def raft_thread_commit_times(programs: Path) -> list[Row]:
-    """The same for three members with TLS, whose Rafts have threads that wait in Poll."""
-    busy, occasional = (
-        _commit_row(programs, f"commit in us, RDMA, TLS, {words}",
-                    ("hawser_rdma_shared", "hawser_shared"), 5, load, "--tls", "--entry_bytes=256",
-                    "--placement=split", "--storage=copy", "--seconds=0.05", "--rounds=5")
-        for words, load in (("back to back", "--depth=1"),
-                            ("occasional", f"--rate={OCCASIONAL_RATE}")))
-    note = ("With TLS, three members have a Raft thread each, which waits in Poll "
-            "(LoopMode::kShared). Entries have 256 bytes. Occasional writes are "
-            f"{OCCASIONAL_RATE:,} a second, and their time includes waking the leader.")
-    return [busy._replace(note=f"{note} {busy.note}"), occasional]
+    first, *others = (*_network_rows(programs, "commit in us", "1 client", "--depth=1"),
+                      *_network_rows(programs, "commits/s", "64 clients", "--depth=64"),
+                      *_network_rows(programs, "commit in us", "occasional",
+                                     f"--rate={OCCASIONAL_RATE}"))
+    note = ("Beside TCP with protobuf, three members use RaftNetwork with its defaults. Entries "
+            f"have 256 bytes. Occasional writes are {OCCASIONAL_RATE:,} a second, and their time "
+            "includes waking the leader.")
+    return [first._replace(note=f"{note} {first.note}"), *others]
 
 
 def raft(clients: int, programs: Path) -> list[Row]:
@@ -281,7 +281,8 @@ def _replicate(programs: Path, metric: str, *flags: str,
                        key=lambda each: (each["round"], each["turn"])):
         series.setdefault(each["workload"]["contestant"], []).append(
             0 if each["left_out_because"] else each["metrics"][metric])
-    return series, next(each["limited_by"] for each in results["summary"] if each.get("limited_by"))
+    limits = (each["limited_by"] for each in results["summary"] if each.get("limited_by"))
+    return series, next(limits, "nothing")
 
 
 def rates(programs: Path) -> list[Row]:
@@ -397,8 +398,7 @@ def cpu_time(depth: int, programs: Path) -> list[Row]:
                      series["hawser"], series["tcp"], per_start=20)]
 
 
-QUESTIONS = (Question("the commit time on the emulated card", commit_time),
-             Question("the commit time of a Raft with its own thread", raft_thread_commit_times),
+QUESTIONS = (Question("RaftNetwork beside TCP", raft_network),
              Question("the pause of a fallback", fallback),
              Question("rates on slow links", rates),
              Question("compression on a slow link", compression),

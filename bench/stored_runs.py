@@ -66,13 +66,14 @@ def _transport(short: bool) -> Iterator[Run]:
                          "hawser,tcp --tls --depth=1,256",
                          "hawser,tcp --entry_bytes=4096 --depth=256",
                          "hawser,tcp --entry_bytes=65536 --depth=16")))
-    # The leader has one core, and two followers share the other. The leader lends entries above
-    # 1 KiB with a Hold. Each stream is pinned to its link, and tolerates long pauses.
+    # The leader has one core, and two followers share the other. Each stream is pinned to its
+    # link, and tolerates long pauses.
     # A turn omits the entries that commit after its end, so it must last many times their latency.
     yield Run("defaults", ("first",), 300, tuple(
         "HAWSER_CARD=$(mktemp -d) LD_PRELOAD=$PROGRAMS/first/libhawser_card.so "
-        "$PROGRAMS/first/replicate --contestants=hawser_rdma_shared,hawser_shared --tls "
-        f"--placement=split --storage=copy {workload} --rounds={1 if short else 7} --noprogress"
+        "$PROGRAMS/first/replicate --contestants=hawser_rdma_network,hawser_network,tcp_network "
+        f"--tls --placement=split --storage=copy {workload} --rounds={1 if short else 7} "
+        "--noprogress"
         for workload in ("--entry_bytes=256,4096 --depth=1,64 --seconds=0.05 --turns=5",
                          "--entry_bytes=262144 --depth=1,64 --seconds=1",
                          "--entry_bytes=4096 --rate=2000 --seconds=0.05 --turns=5")))

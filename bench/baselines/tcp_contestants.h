@@ -5,11 +5,12 @@
 //
 // tcp uses threads like contestant hawser: a separate thread receives, replicates and sends.
 // The others use threads like hawser_poll: the member's thread does everything. tcp_merged
-// has the factories of tcp, and differs by MergesRuns().
+// has the factories of tcp, and differs by MergesRuns(). tcp_network has a Ready loop.
 
 #include <memory>
 
 #include "bench/replication/contestant.h"
+#include "bench/replication/ready_loop.h"
 
 namespace hawser::bench {
 
@@ -21,6 +22,8 @@ std::unique_ptr<FollowerSide> MakeTcpFollower(const Setup& setup, FailFn fail);
 std::unique_ptr<FollowerSide> MakeTcpPollFollower(const Setup& setup, FailFn fail);
 std::unique_ptr<FollowerSide> MakeTcpShortFollower(const Setup& setup, FailFn fail);
 std::unique_ptr<FollowerSide> MakeEtcdFollower(const Setup& setup, FailFn fail);
+std::unique_ptr<ReadyNetwork> MakeTcpNetwork(const Setup& setup, ReadyNetwork::Step step,
+                                             FailFn fail);
 
 }  // namespace hawser::bench
 

@@ -10,11 +10,12 @@
 // ones are copied into a frame. hawser_rdma: The same as hawser, but over RDMA instead of gRPC.
 // hawser_thread and hawser_rdma_thread: A RaftThread runs the logic of leader and follower.
 // hawser_shared and hawser_rdma_shared: The member's thread runs that logic, and waits in Poll() in
-// LoopMode::kShared.
+// LoopMode::kShared. hawser_network and hawser_rdma_network: A Ready loop uses RaftNetwork.
 
 #include <memory>
 
 #include "bench/replication/contestant.h"
+#include "bench/replication/ready_loop.h"
 
 namespace hawser::bench {
 
@@ -24,6 +25,10 @@ std::unique_ptr<LeaderSide> MakeHawserRdmaLeader(const Setup& setup, FailFn fail
 std::unique_ptr<FollowerSide> MakeHawserFollower(const Setup& setup, FailFn fail);
 std::unique_ptr<FollowerSide> MakeHawserPollFollower(const Setup& setup, FailFn fail);
 std::unique_ptr<FollowerSide> MakeHawserRdmaFollower(const Setup& setup, FailFn fail);
+std::unique_ptr<ReadyNetwork> MakeHawserNetwork(const Setup& setup, ReadyNetwork::Step step,
+                                                FailFn fail);
+std::unique_ptr<ReadyNetwork> MakeHawserRdmaNetwork(const Setup& setup, ReadyNetwork::Step step,
+                                                    FailFn fail);
 
 }  // namespace hawser::bench
 

@@ -30,14 +30,14 @@ Compression CompressionOf(absl::string_view contestant) {
 
 }  // namespace
 
-absl::StatusOr<int> HawserNode::Listen(RaftHandler* handler) {
+absl::StatusOr<Options> HawserNode::MakeOptions() const {
   Options options;
   options.node_id = setup_.node();
   options.cluster_id = kClusterId;
   options.listen_address = HostPort(setup_.host(), 0);
   options.loop_mode = mode_;
   options.compression = CompressionOf(setup_.workload().contestant());
-  options.merge_runs = MergesRuns(setup_.workload());
+  options.merge_runs = setup_.workload().contestant() == "hawser_merged";
   options.peer_silent_ms = kPeerSilentMs;
   options.link_policy = link_ == LinkKind::kGrpc ? LinkPolicy::kGrpc : LinkPolicy::kAuto;
   if (link_ == LinkKind::kRdma) options.rdma_listen_address = options.listen_address;
@@ -57,10 +57,22 @@ absl::StatusOr<int> HawserNode::Listen(RaftHandler* handler) {
     const auto [name, value] = SplitOption(option);
     if (absl::Status set = options.Set(name, value); !set.ok()) return set;
   }
-  absl::StatusOr<std::unique_ptr<Transport>> transport = Transport::Create(options, handler);
+  return options;
+}
+
+absl::StatusOr<int> HawserNode::Listen(RaftHandler* handler) {
+  const absl::StatusOr<Options> options = MakeOptions();
+  if (!options.ok()) return options.status();
+  absl::StatusOr<std::unique_ptr<Transport>> transport = Transport::Create(*options, handler);
   if (!transport.ok()) return transport.status();
-  transport_ = *std::move(transport);
+  owned_ = *std::move(transport);
+  transport_ = owned_.get();
   if (absl::Status started = transport_->Start(); !started.ok()) return started;
+  return Attach(transport_);
+}
+
+absl::StatusOr<int> HawserNode::Attach(Transport* started) {
+  transport_ = started;
   if (absl::Status served = ServeAdmin(); !served.ok()) return served;
   return ParseAddress(transport_->listen_address())->port;
 }
@@ -76,7 +88,7 @@ absl::Status HawserNode::ServeAdmin() {
   admin::AdminOptions options;
   options.listen_address = setup_.admin_address();
   absl::StatusOr<std::unique_ptr<admin::AdminServer>> server =
-      admin::AdminServer::Start(transport_.get(), options);
+      admin::AdminServer::Start(transport_, options);
   if (!server.ok()) return server.status();
   admin_ = *std::move(server);
   return absl::OkStatus();

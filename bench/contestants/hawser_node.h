@@ -23,7 +23,7 @@ inline LoopMode ThreadMode(const Setup& setup) {
   return SharesLoop(setup.workload()) ? LoopMode::kShared : LoopMode::kThread;
 }
 
-// A HawserNode owns a Transport and runs it in the loop mode of the contestant.
+// A HawserNode runs a Transport in the loop mode of the contestant.
 //
 // There is one per member process. The handler must outlive it.
 //
@@ -38,6 +38,9 @@ class HawserNode {
 
   // Starts the transport and returns its port, which the kernel chooses.
   absl::StatusOr<int> Listen(RaftHandler* handler);
+  // Together, these two replace Listen for a transport that the caller makes, starts and owns.
+  absl::StatusOr<Options> MakeOptions() const;
+  absl::StatusOr<int> Attach(Transport* started);
   void Stop();
 
   // Adds a peer and restricts its stream to the kind of link.
@@ -69,7 +72,8 @@ class HawserNode {
   const LoopMode mode_;
   const LinkKind link_;
   std::vector<PeerStatus> peers_before_;  // At the last call of TakeDeparture().
-  std::unique_ptr<Transport> transport_;
+  std::unique_ptr<Transport> owned_;
+  Transport* transport_ = nullptr;
   std::unique_ptr<admin::AdminServer> admin_;  // Null if the setup has no admin address.
 };
 

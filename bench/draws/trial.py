@@ -22,6 +22,7 @@ from driver.cluster import MEMBERS, Cluster
 from driver.member import Program
 from driver.network import Host
 from measuring.contests import Raft
+from measuring.measurements import await_entries
 from measuring.results import quantile
 from waiting import Broken, NotYet, expect
 
@@ -129,6 +130,7 @@ def run(raft: Raft, draw: Draw, program: Program, directory: Path,
         if draw.flows:
             flows.enter_context(competing_flow.leaving(faults.namespace(leader), draw.flows))
         result = _measure(draw, cluster, Writers(draw, leader), event, flows)
+        await_entries(cluster)
         if cluster.is_observable():  # Some adapters can fall back to the stock transport.
             expect(operator_view.appends_in_short_form(leader)[1], "no append has used Hawser")
     return result

@@ -98,13 +98,14 @@ def _cluster(setup: Setup, members: int | None = None) -> Iterator[Cluster]:
     with hosts as make_host, new_cluster(setup, make_host) as cluster:
         cluster.start(members or contest.members)
         cluster.write(1, contest.entry_bytes, 1)
-        _await_entries(cluster)
+        await_entries(cluster)
         term = cluster.leader().status().term
         yield cluster
         expect(cluster.current_leader().status().term == term, "there was an election")
 
 
-def _await_entries(cluster: Cluster) -> None:
+def await_entries(cluster: Cluster) -> None:
+    """Fails unless each member gets all entries, so that no transport wins by neglecting one."""
     applied = cluster.leader().status().applied
     for member in cluster.members:
         until(f"the entries at {member}",
@@ -147,12 +148,12 @@ def requests(setup: Setup, warm_up_share: float = WARM_UP_SHARE) -> Figures:
     with _cluster(setup) as cluster:
         leader = cluster.leader()
         load(setup, leader, setup.seconds, warm_up_share)
-        _await_entries(cluster)
+        await_entries(cluster)
         before = costs(cluster)
         times_us = load(setup, leader, setup.seconds)
         expect(times_us, "no client has started in time")
         count = len(times_us) / 2
-        _await_entries(cluster)  # The work of the slower follower counts, too.
+        await_entries(cluster)  # The work of the slower follower counts, too.
         figures = {name: (cost - before[name]) / count for name, cost in costs(cluster).items()}
         figures |= short_forms(setup, leader)
     return figures | figures_of_times(times_us, setup.contest.clients)
@@ -183,7 +184,7 @@ def take_snapshot(cluster: Cluster, leader: Member, mib: int) -> None:
             cluster.write_at(leader, 1, 64, 1, LONG_TIMEOUT_S)
             time.sleep(HEARTBEAT_PAUSE_S)
         taken.result()
-    _await_entries(cluster)  # etcd fills its database with entries, which would share the uplink.
+    await_entries(cluster)  # etcd fills its database with entries, which would share the uplink.
 
 
 def poll(what: str, is_met: Callable[[], bool], pause_s: float = POLL_S) -> float:
@@ -255,7 +256,7 @@ def compression(setup: Setup) -> Figures:
         with _cluster(compressing, followers + 1) as cluster:
             leader = cluster.leader()
             cluster.write_at(leader, count, contest.entry_bytes, contest.clients, PATIENCE_S)
-            _await_entries(cluster)
+            await_entries(cluster)
             cpu_us, share = operator_view.compression(leader)
         figures[f"cpu_us_{followers}"] = cpu_us / count
         figures[f"compressed_percent_{followers}"] = 100 * share

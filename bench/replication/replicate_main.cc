@@ -444,10 +444,10 @@ int Replicate(const std::vector<std::string>& command) {
   run.set_tls(options.tls);
   *run.mutable_goal() = options.goal;
   run.set_rounds(options.rounds);
-  run.set_reference(kReferenceContestant);
   run.set_counted_traffic(Isolate(flags.hosts));
   *run.mutable_not_run() = {options.not_run.begin(), options.not_run.end()};
   absl::Status status = MeasureAll(*parts, &run);
+  run.set_reference(ReferenceOf({run.measurements().begin(), run.measurements().end()}));
   status.Update(AddSummaries(&run));
   run.set_error(std::string(status.message()));
   if (overview) {

@@ -66,8 +66,9 @@ std::string LimitsOf(const std::vector<Measurement>& measurements, const std::st
 }
 
 void AddRatios(const std::vector<Measurement>& measurements, std::vector<Summary>* summaries) {
+  const std::string name = ReferenceOf(measurements);
   for (const Summary& reference : *summaries) {
-    if (reference.workload().contestant() != kReferenceContestant) continue;
+    if (reference.workload().contestant() != name) continue;
     const std::string key = KeyWithoutContestant(reference.workload());
     const double p50_us = reference.median().p50_us();
     for (Summary& summary : *summaries) {
@@ -80,6 +81,15 @@ void AddRatios(const std::vector<Measurement>& measurements, std::vector<Summary
 }
 
 }  // namespace
+
+std::string ReferenceOf(const std::vector<Measurement>& measurements) {
+  const auto has_run = [&](const char* name) {
+    return std::any_of(measurements.begin(), measurements.end(), [name](const Measurement& each) {
+      return each.workload().contestant() == name;
+    });
+  };
+  return !has_run("tcp") && has_run("tcp_network") ? "tcp_network" : "tcp";
+}
 
 void AddRates(Measurement* measurement) {
   const double appended = std::max(1.0, measurement->appended());

@@ -13,8 +13,9 @@ namespace hawser::bench {
 // The value of Summary::limited_by if no cause of waits has 1 % of the time.
 inline constexpr char kLimitedByNothing[] = "nothing";
 
-// The contestant whose latency is the reference for all ratios.
-inline constexpr char kReferenceContestant[] = "tcp";
+// Returns the contestant whose latency is the reference for all ratios: tcp, or tcp_network if only
+// that has run.
+std::string ReferenceOf(const std::vector<Measurement>& measurements);
 
 // Computes the rate of commits and the costs per entry.
 void AddRates(Measurement* measurement);

@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_split.h"
 #include "base/read_file.h"
 
@@ -39,8 +40,13 @@ std::pair<std::string, std::string> SplitOption(absl::string_view option) {
   return absl::StrSplit(option, absl::MaxSplits('=', 1));
 }
 
+bool HasReadyLoop(const Workload& workload) {
+  return absl::EndsWith(workload.contestant(), "_network");
+}
+
 bool MergesRuns(const Workload& workload) {
-  return workload.contestant() == "hawser_merged" || workload.contestant() == "tcp_merged";
+  return workload.contestant() == "hawser_merged" || workload.contestant() == "tcp_merged" ||
+         (HasReadyLoop(workload) && workload.contestant() != "tcp_network");
 }
 
 bool SharesLoop(const Workload& workload) {
@@ -48,7 +54,8 @@ bool SharesLoop(const Workload& workload) {
 }
 
 bool AppendsOnMemberThread(const Workload& workload) {
-  return workload.rate() > 0 && (workload.overview().loop_appends() || SharesLoop(workload));
+  return workload.rate() > 0 &&
+         (workload.overview().loop_appends() || SharesLoop(workload) || HasReadyLoop(workload));
 }
 
 size_t EntrySizes::Random(uint64_t index) const {

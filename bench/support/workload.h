@@ -32,8 +32,10 @@ inline constexpr uint64_t kTerm = 1;
 // follower waited for more messages than the leader can send, both would wait forever.
 int EffectiveAckEvery(const Workload& workload);
 
-// Returns true if the followers of the workload's contestant handle the appends that have arrived
-// together as one.
+// Returns true if the members of the workload's contestant are those of ready_loop.h.
+bool HasReadyLoop(const Workload& workload);
+
+// Returns true if the followers of the workload's contestant can get several appends as one.
 bool MergesRuns(const Workload& workload);
 
 // Returns true if the workload's contestant uses LoopMode::kShared.

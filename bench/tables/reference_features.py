@@ -57,17 +57,19 @@ def commits(read: Read) -> str:
 
 
 def defaults(read: Read) -> str:
+    def title(name: str) -> str:
+        return "TCP" if name.startswith("tcp") else "RDMA" if "rdma" in name else "gRPC"
+
     def cells(workload: str, rows: dict[str, Row]) -> list[str]:
-        links = rows["hawser_rdma_shared"], rows["hawser_shared"]
         return [workload, *(f"{rounded(row['p50 us'])} "
                             f"({' to '.join(map(rounded, row['min-max'].split('-')))})"
-                            for row in links)]
+                            for row in rows.values())]
 
     result = load(read, "defaults")
     # The first table has the first workload.
     _, *workloads = zip(_DEFAULT_WORKLOADS, result.tables, strict=True)
     return table(
-        ("median commit in µs (range)", "RDMA", "gRPC"),
+        ("median commit in µs (range)", *map(title, replicated(result.tables[0]))),
         (cells(workload, replicated(rows)) for workload, rows in workloads)) + footer(read, result)
 
 

@@ -49,11 +49,11 @@ def _first(read: Read, end: str, baseline: str) -> list[str]:
     raise ValueError(f"{FIRST} has no row {end}; run bench/rerun.py {FIRST}")
 
 
-def _raft_thread(read: Read) -> list[list[str]]:
-    """Returns the rows for the commits of a Raft with its own thread."""
-    rows = {"TLS, back to back": "commit on RDMA with TLS, three members, 256 bytes: back to back",
-            "TLS, occasional": "the same for occasional writes"}
-    return [[words, *_first(read, end, "Hawser on gRPC")] for end, words in rows.items()]
+def _commits(read: Read) -> list[list[str]]:
+    """Returns the rows for the commits of three members with TLS."""
+    rows = (list(row.values()) for row in load(read, FIRST).tables[0])
+    return [[name.replace(" in us", ""), *_first(read, name, baseline)]
+            for name, _, _, baseline, *_ in rows if ", TLS, " in name]
 
 
 def _fallback(read: Read) -> list[str]:
@@ -68,7 +68,7 @@ def _fallback(read: Read) -> list[str]:
 def transport(read: Read) -> str:
     """Returns the figures of RDMA, the fallback and the codec."""
     return table(("", "Hawser", "compared with"), (
-        *_raft_thread(read),
+        *_commits(read),
         ["fallback: each Raft's median pause", *_fallback(read)],
         ["codec: replication at 100 Mbit/s", *_first(read, "on 100 Mbit/s", "etcd's formats")],
         ["codec: replication at 100 Mbit/s", *_first(read, "on 100 Mbit/s", "TCP with varints")]))

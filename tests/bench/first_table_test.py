@@ -84,20 +84,23 @@ class FirstTableTest(unittest.TestCase):
         """Returns the row of a run in which RDMA's second round was left out."""
         def measured(name: str, number: int, us: float, why: str = "") -> dict[str, object]:
             return {"workload": {"contestant": name}, "round": number, "turn": 1,
-                    "metrics": {"p50_us": us}, "left_out_because": why}
+                    "metrics": {"p50_us": us, "entries_per_second": 1 / us},
+                    "left_out_because": why}
 
         results = {"error": error, "summary": [{"limited_by": "nothing"}],
-                   "left_out": [measured("hawser_rdma", 2, 99, "cut")],
-                   "measurements": [*(measured("hawser_rdma", i, i) for i in (1, 3, 4, 5, 6)),
-                                    *(measured("hawser", i, 10 * i) for i in range(1, 7))]}
+                   "left_out": [measured("hawser_rdma_network", 2, 99, "cut")],
+                   "measurements": [
+                       *(measured("hawser_rdma_network", i, i) for i in range(1, 26) if i != 2),
+                       *(measured(name, i, 10 * i) for i in range(1, 26)
+                         for name in ("hawser_network", "tcp_network"))]}
         with unittest.mock.patch.multiple(first_rows, _card_for_polling=str,
                                           _json_of=lambda *_: results):
-            return first_rows.commit_time(pathlib.Path("programs"))[0]
+            return first_rows.raft_network(pathlib.Path("programs"))[0]
 
-    def test_round_with_a_fallback_is_left_out_for_both_links(self) -> None:
+    def test_round_with_a_fallback_is_left_out_for_the_baseline_too(self) -> None:
         row = self.commit_row(error="")
         self.assertEqual(first_table.verdict(row), ("10.0x better", "10.0-10.0"))
-        self.assertIn("1 of 6 measurements were left out", row.note)
+        self.assertIn("1 of 25 measurements were left out", row.note)
 
     def test_complete_rounds_of_a_failed_run_give_no_row(self) -> None:
         with self.assertRaisesRegex(first_rows.Failed, "the leader exited"):

@@ -134,6 +134,17 @@ class ReplicateTest(unittest.TestCase):
                 "--rounds=1", "--turns=2", "--options=rdma_silent_ms=0", launcher=card)
             self.assertEqual([each["committed"] for each in results["measurements"]], [200] * 4)
 
+    def test_raft_network_is_compared_with_the_same_ready_loop_over_tcp(self) -> None:
+        card = ("tools/packaging/bin/hawser-card", "run",
+                self.enterContext(tempfile.TemporaryDirectory()))
+        for load in ("--depth=64", "--rate=2000"):
+            _, results, _ = self.run_to_json(
+                "--contestants=hawser_rdma_network,hawser_network,tcp_network", "--tls", load,
+                "--entries=200", "--rounds=1", "--options=rdma_silent_ms=0", launcher=card)
+            self.assertEqual([each["committed"] for each in results["measurements"]], [200] * 3)
+            self.assertEqual(results["reference"], "tcp_network")
+            self.assertEqual([each["p50_ratio"] > 0 for each in results["summary"]], [True] * 3)
+
     def start_with_json(self, *arguments: str, launcher: tuple[str, ...] = ()
                         ) -> tuple["subprocess.Popen[str]", pathlib.Path]:
         """Starts a run whose file has an earlier result. Waits for its first line of progress."""
@@ -313,7 +324,8 @@ class ReplicateTest(unittest.TestCase):
 
     def test_appends_that_arrive_together_share_a_sync(self):
         for contestant in ("hawser", "hawser_poll", "tcp", "tcp_poll", "etcd", "libraft",
-                           "grpc_batch", "hawser_c", "hawser_shared"):
+                           "grpc_batch", "hawser_c", "hawser_shared", "hawser_network",
+                           "tcp_network"):
             with self.subTest(contestant):
                 self.assertLess(self.syncs_per_entry(contestant, depth=32, entries=320), 0.5)
                 # No response is sent without a sync.
@@ -419,7 +431,7 @@ class ReplicateTest(unittest.TestCase):
         self.assertEqual({case["workload"]["contestant"] for case in results["summary"]},
                          {"tcp", "tcp_poll", "tcp_merged",
                           "hawser", "hawser_poll", "hawser_merged", "hawser_thread",
-                          "hawser_shared"})
+                          "hawser_shared", "hawser_network", "tcp_network"})
         self.assertTrue(results["tls"])
         self.assertEqual(os.listdir(directory), [], "the certificates must be removed")
 

@@ -19,6 +19,7 @@ member that is counted. The members of the variants use:
 - shared, card_shared: Poll in LoopMode::kShared, over gRPC or the card; the leader sends between
   two calls
 - c, c_turn: the C interface with hawser_borrow, or with hawser_turn as Go and Rust do
+- network: RaftNetwork over gRPC; the counts include making and freeing the port's messages
 """
 
 import os
@@ -62,7 +63,8 @@ def measure() -> list[Dump]:
             card = {"LD_PRELOAD": os.path.abspath("tools/card/libhawser_card.so"),
                     "HAWSER_CARD": tempfile.mkdtemp(dir=scratch)}
             dumps += callgrind.count(program, variant, scratch, {**environment, **card})
-        for variant in ("c++", "c", "c_turn", "thread", "other_thread", "tls", "shared"):
+        for variant in ("c++", "c", "c_turn", "thread", "other_thread", "tls", "shared",
+                        "network"):
             dumps += callgrind.count(program, variant, scratch, environment)
         return dumps
 

@@ -30,6 +30,7 @@ std::unique_ptr<Member> MakeMember(const std::string& variant, uint64_t id) {
   options.cluster_id = "situations";  // The certificates have this name.
   options.loop_mode = hawser::LoopMode::kPoll;
   options.link_policy = hawser::LinkPolicy::kGrpc;
+  if (variant == "network") return MakeNetworkMember(options);
   const bool other_thread = variant == "other_thread" || variant == "card_thread";
   if (variant == "thread" || other_thread) {
     options.loop_mode = hawser::LoopMode::kThread;
