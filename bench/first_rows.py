@@ -191,6 +191,8 @@ def raft_network(programs: Path) -> list[Row]:
 
     RaftNetwork has its default options and mutual TLS. The baseline has TLS too, and needs one
     system call for each Ready and peer. The leader has one core, and the followers share another.
+    With many clients, most of Hawser's gain comes from merging a Ready's appends and responses,
+    which the baseline does not do.
     """
     first, *others = (*_network_rows(programs, "commit in us", "1 client", "--depth=1"),
                       *_network_rows(programs, "commits/s", "64 clients", "--depth=64"),

@@ -52,7 +52,7 @@ class RaftHandler {
 
   // Follows the last of the messages that have arrived together, before the event loop does
   // anything else. A handler that queues messages for other threads can wake them here, which is
-  // faster than for each message.
+  // faster than for each message. It can also be called although no message has arrived.
   virtual void AfterMessages() {}
 
   // Reports that messages to `node` were lost, or that the connection to it was lost. `report`

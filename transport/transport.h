@@ -86,7 +86,8 @@ using MemoryCharge = std::shared_ptr<void>;
 //
 // Guarantees (docs/architecture.md has the full list):
 // - Messages of one group that are sent to one node in one lane arrive in order, unchanged, and at
-//   most once. Only Options::merge_runs and Options::flow_rules change appends.
+//   most once. Only Options::merge_runs and Options::flow_rules change appends, and drop
+//   responses that a later one implies.
 // - Every accepted message is accounted for (see Ledger), and OnUnreachable reports losses.
 // - A slow receiver causes back-pressure, not losses.
 class Transport {

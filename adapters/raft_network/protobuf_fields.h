@@ -46,8 +46,9 @@ struct ProtobufFields : raft_network_internal::CommonFields<Message> {
   // with other names needs its own version of this function and the next.
   template <typename Class = Message, typename = raft_network_internal::IfKnownNames<Class>>
   static absl::Status GetFurther(const Message& message, MessageType type, FurtherFields* further) {
-    raft_network_internal::FindFurther(message, type == MessageType::kSnap, further);
-    return absl::OkStatus();
+    return raft_network_internal::FindFurther(message, type == MessageType::kSnap, further)
+               ? absl::OkStatus()
+               : absl::InvalidArgumentError("an entry or a further field has more than 2 GiB");
   }
 
   // Needed with GetFurther. Adds `further` to a message that is otherwise complete, and returns

@@ -25,7 +25,8 @@ class MessageBatch {
 
   // Like MessagePool::Make. The result must be passed to the event loop with the other messages.
   QueuedMessage* Add(NodeId node, Lane lane, const MessageView& message, Hold hold) {
-    Queue* const queue = Find(node, lane);
+    // A heartbeat can leave before its neighbors, because a newer one replaces it.
+    Queue* const queue = message.type == MessageType::kHeartbeat ? nullptr : Find(node, lane);
     const bool shares = queue != nullptr && ++queue->messages > kSingleMessages && hold.empty();
     QueuedMessage* const copy =
         shares ? pool_->MakeInPiece(message, &queue->piece) : pool_->Make(message, hold);

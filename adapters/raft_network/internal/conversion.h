@@ -89,6 +89,10 @@ inline bool HasRareFields(const MessageView& view) {
   return view.vote != 0 || !view.responses.empty() || HasUnknownFields(view);
 }
 
+inline bool FitsEntries(const FurtherFields& further, const MessageView& view) {
+  return further.of_entries.empty() || further.of_entries.size() == view.entries.size();
+}
+
 // Runs the functions of Fields. If those for further fields are the application's, also runs those
 // of the default conversion, whose bytes then travel in companions.
 template <typename Message, typename Fields>
@@ -104,7 +108,8 @@ class Conversion {
     if (!own_types && !HasBytes(storage->further) && !HasBytes(storage->beside)) {
       return absl::OkStatus();
     }
-    if (kInherits && !own_types && !HasUnknownFields(*view)) {
+    if (kInherits && !own_types && !HasUnknownFields(*view) &&
+        FitsEntries(storage->beside, *view)) {
       PutFurther(&storage->beside, &storage->entries, view);
       return absl::OkStatus();
     }
@@ -192,8 +197,7 @@ class Conversion {
   // Returns an error if `view` has no place for the bytes in `storage`, or for its entries' types.
   static absl::Status CheckRoom(const ViewStorage& storage, const MessageView& view) {
     for (const FurtherFields* const each : {&storage.further, &storage.beside}) {
-      if (HasBytes(*each) && !each->of_entries.empty() &&
-          each->of_entries.size() != view.entries.size()) {
+      if (HasBytes(*each) && !FitsEntries(*each, view)) {
         return absl::InvalidArgumentError("of_entries must have one element for each entry");
       }
     }

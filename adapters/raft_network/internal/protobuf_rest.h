@@ -6,10 +6,13 @@
 // The lite runtime cannot list the fields of a class. But a message has further fields only if it
 // is larger than its known fields, so only such a message is serialized without them.
 
+#include <climits>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <type_traits>
+#include <utility>
 
 #include "adapters/raft_network/further_fields.h"
 #include "adapters/raft_network/internal/field_names.h"
@@ -202,10 +205,25 @@ std::string RestOfMessage(const Message& message, bool is_snap) {
   return rest;
 }
 
-// Stores the further fields of `message` and of its entries in `further`.
+// Protobuf's streams count bytes in an int, but a snapshot or a whole append can be larger.
+inline constexpr size_t kSerializedBytesMax = INT_MAX;
+
+// Like RestOfMessage for a message above `bytes_max`, which needs a copy. Returns nothing if even
+// the rest is too large.
 template <typename Message>
-void FindFurther(const Message& message, bool is_snap, FurtherFields* further) {
-  if (IsOrdinary(message)) return;
+std::optional<std::string> RestOfHugeMessage(Message copy, bool is_snap, size_t bytes_max) {
+  copy.clear_entries();
+  if (is_snap) copy.mutable_snapshot()->clear_data();
+  if (copy.ByteSizeLong() > bytes_max) return std::nullopt;
+  return RestOfMessage(copy, is_snap);
+}
+
+// Stores the further fields of `message` and of its entries in `further`. Returns false if they are
+// too large.
+template <typename Message>
+bool FindFurther(const Message& message, bool is_snap, FurtherFields* further,
+                 size_t bytes_max = kSerializedBytesMax) {
+  if (IsOrdinary(message)) return true;
   using Entry = EntryOf<Message>;
   static const bool kUsualSizes =
       KnownOfMessage<Message>::HaveUsualSizes() && KnownOfEntry<Entry>::HaveUsualSizes();
@@ -213,16 +231,23 @@ void FindFurther(const Message& message, bool is_snap, FurtherFields* further) {
   size_t known = KnownOfMessage<Message>::SizeIn(message);
   for (int i = 0; i < message.entries_size(); ++i) {
     const Entry& entry = message.entries(i);
-    const auto entry_size = static_cast<size_t>(entry.GetCachedSize());
+    const size_t entry_size =
+        size > bytes_max ? entry.ByteSizeLong() : static_cast<size_t>(entry.GetCachedSize());
     known += NestedSize(entry_size);
     if (kUsualSizes && entry_size == KnownOfEntry<Entry>::SizeIn(entry)) continue;
+    if (entry_size > bytes_max) return false;
     further->of_entries.resize(message.entries_size());
     FindRestOfEntry(entry, &further->of_entries[i]);
   }
   if (message.has_snapshot() && (is_snap || !HasSnapshot(message))) {
     known += NestedSize(KnownSizeOfSnapshot(message.snapshot()));
   }
-  if (!kUsualSizes || size != known) further->of_message = RestOfMessage(message, is_snap);
+  if (kUsualSizes && size == known) return true;
+  std::optional<std::string> rest = size > bytes_max
+                                        ? RestOfHugeMessage(message, is_snap, bytes_max)
+                                        : RestOfMessage(message, is_snap);
+  if (rest.has_value()) further->of_message = *std::move(rest);
+  return rest.has_value();
 }
 
 // Adds the fields in `rest` to `part`, except those in `present`. Returns false if they are
@@ -239,7 +264,7 @@ template <typename Message>
 bool MergeFurther(const FurtherFields& further, Message* message) {
   // The CopyOf of a derived struct may have set fields already, and merging would repeat lists.
   FurtherFields present;
-  FindFurther(*message, /*is_snap=*/true, &present);
+  if (!FindFurther(*message, /*is_snap=*/true, &present)) return false;
   present.of_entries.resize(message->entries_size());
   if (further.of_entries.size() != present.of_entries.size()) return false;
   for (int i = 0; i < message->entries_size(); ++i) {

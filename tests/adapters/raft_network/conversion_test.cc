@@ -142,6 +142,41 @@ TEST(ProtobufFieldsTest, FurtherFieldsCauseNoCopyOfAnEntryOrASnapshot) {
   EXPECT_EQ(further.of_message, "\x4a\x06\x1a\x04name\x68\x01");
 }
 
+TEST(ProtobufFieldsTest, FurtherFieldsAreFoundInAMessageThatProtobufCannotSerialize) {
+  ports::Message message = Append(1);
+  message.set_request_snapshot(1);
+  message.mutable_entries(4)->set_context("context");
+  message.mutable_snapshot()->set_data(std::string(50000, 's'));
+  message.mutable_snapshot()->set_file("name");
+  FurtherFields expected;
+  ASSERT_TRUE(FindFurther(message, /*is_snap=*/true, &expected));
+  FurtherFields found;
+  ASSERT_TRUE(FindFurther(message, /*is_snap=*/true, &found, /*bytes_max=*/30000));
+  EXPECT_EQ(found.of_message, expected.of_message);
+  EXPECT_EQ(found.of_entries, expected.of_entries);
+  for (const auto& [is_snap, bytes_max] : {std::pair{false, 30000}, {true, 10000}}) {
+    FurtherFields refused;
+    EXPECT_FALSE(FindFurther(message, is_snap, &refused, bytes_max));
+  }
+}
+
+struct FirstEntryFields : ProtobufFields<ports::Message> {
+  static MessageView ViewOf(const ports::Message& message, std::vector<EntryView>* entries) {
+    MessageView view = ProtobufFields::ViewOf(message, entries);
+    view.entries = view.entries.first(1);
+    return view;
+  }
+};
+
+TEST(ProtobufFieldsTest, FurtherFieldsOfEntriesThatTheViewLacksAreAnError) {
+  ports::Message message = Append(1);
+  message.mutable_entries(4)->set_context("context");
+  ViewStorage storage;
+  MessageView view = FirstEntryFields::ViewOf(message, &storage.entries);
+  EXPECT_FALSE(
+      (Conversion<ports::Message, FirstEntryFields>::AddFurther(message, &storage, &view).ok()));
+}
+
 TEST(ProtobufFieldsTest, FurtherFieldIsFoundBesideFixedNumbers) {
   ports::FixedMessage message;
   message.set_to(UINT64_MAX);

@@ -68,5 +68,18 @@ TEST(MessageBatchTest, PiecesServeOneQueueAndAreUsedAgain) {
   EXPECT_EQ(addresses.size(), 40);
 }
 
+TEST(MessageBatchTest, HeartbeatsKeepNoPieceFromBeingFreed) {
+  MessagePool pool;
+  MessageBatch batch(&pool);
+  MessageView heartbeat;
+  heartbeat.type = MessageType::kHeartbeat;
+  std::vector<QueuedMessage*> copies(40);
+  for (QueuedMessage*& each : copies) each = batch.Add(1, Lane::kUrgent, heartbeat, Hold());
+  for (QueuedMessage* const each : copies) {
+    EXPECT_EQ(each->size_class, 0);
+    pool.Release(each);
+  }
+}
+
 }  // namespace
 }  // namespace hawser

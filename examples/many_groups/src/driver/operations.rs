@@ -7,8 +7,6 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
-
 impl Client {
     /// Creates groups, and spreads their leaders over the voters.
     pub fn create(&mut self, groups: Range<u64>, voters: &[u64]) -> Result<()> {
@@ -50,22 +48,11 @@ impl Client {
         self.wait_for_count(nodes, Request::CountHeard, nodes.len() as u64 - 1)
     }
 
-    /// Fails unless the replicas on these nodes have all entries of their groups within `patience`.
-    pub fn wait_for_entries(&mut self, groups: Range<u64>, nodes: &[u64], patience: Duration) -> Result<()> {
-        let started = Instant::now();
+    /// Returns the number of groups in which the replica on one of these nodes lacks entries.
+    pub fn count_behind(&mut self, groups: Range<u64>, nodes: &[u64]) -> Result<usize> {
         let on_nodes = |group| nodes.iter().map(move |&node| call(Some(node), group, Request::LastIndex));
-        loop {
-            let is_last_try = started.elapsed() > patience;
-            let indexes = self.call_all(groups.clone().flat_map(on_nodes))?;
-            let differ = |of_group: &&[Option<u64>]| of_group.iter().any(|index| *index != of_group[0]);
-            match indexes.chunks(nodes.len()).filter(differ).count() {
-                0 => return Ok(()),
-                count if is_last_try => {
-                    return Err(format!("a follower lacks entries in {count} groups").into())
-                }
-                _ => std::thread::sleep(POLL_INTERVAL),
-            }
-        }
+        let indexes = self.call_all(groups.flat_map(on_nodes))?;
+        Ok(indexes.chunks(nodes.len()).filter(|all| all.iter().any(|index| *index != all[0])).count())
     }
 
     fn wait_for_count(&mut self, nodes: &[u64], request: Request, wanted: u64) -> Result<()> {
@@ -80,7 +67,7 @@ impl Client {
                     format!("{request:?} gives {counts:?} on the nodes {nodes:?}, not {wanted}").into()
                 );
             }
-            std::thread::sleep(POLL_INTERVAL);
+            std::thread::sleep(Duration::from_millis(20));
         }
     }
 
