@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string>
 #include <type_traits>
 #include <utility>
 #include <vector>
@@ -117,6 +118,21 @@ class Conversion {
     if (HasBytes(storage->further)) PutFurther(&storage->further, &storage->entries, view);
     if (own_types || HasBytes(storage->beside)) PutCompanions(storage, view);
     return absl::OkStatus();
+  }
+
+  // Like AddFurther, but never copies the data of a snapshot, which protobuf could not serialize
+  // above 2 GiB. `snap` is unchanged afterwards.
+  static absl::Status AddFurtherOfSnapshot(Message* snap, ViewStorage* storage, MessageView* view) {
+    if constexpr (kInherits && kIsProtobuf<Message>) {
+      if (!snap->snapshot().data().empty()) {
+        std::string data;
+        data.swap(*snap->mutable_snapshot()->mutable_data());
+        absl::Status status = AddFurther(*snap, storage, view);
+        data.swap(*snap->mutable_snapshot()->mutable_data());
+        return status;
+      }
+    }
+    return AddFurther(*snap, storage, view);
   }
 
   // Returns the message of `view`, which is no snapshot. Clears `is_whole` if it lacks a field. An

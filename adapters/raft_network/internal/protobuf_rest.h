@@ -25,8 +25,11 @@ constexpr size_t VarintSize(uint64_t number) {
   return static_cast<size_t>((63 - __builtin_clzll(number | 1)) * 9 + 73) / 64;
 }
 
-// Returns the size of a field whose value has `bytes` bytes and a length.
-constexpr size_t NestedSize(size_t bytes) { return 1 + VarintSize(bytes) + bytes; }
+// Returns the size of a field whose value has `bytes` bytes and a length. Like protobuf, counts
+// only 32 bits of that length.
+constexpr size_t NestedSize(size_t bytes) {
+  return 1 + VarintSize(static_cast<uint32_t>(bytes)) + bytes;
+}
 
 template <typename Field, typename T>
 using Presence = decltype(Field::IsSet(std::declval<const T&>()));

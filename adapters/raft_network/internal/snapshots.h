@@ -53,7 +53,7 @@ class SentSnapshots {
     const auto& find = replica->raft().find_snapshot;
     absl::StatusOr<SnapshotFiles> files = find ? find(*held) : SnapshotFiles();
     absl::Status status = files.status();
-    status.Update(Conversion<Message, Fields>::AddFurther(*held, &storage, &view));
+    status.Update(Conversion<Message, Fields>::AddFurtherOfSnapshot(held.get(), &storage, &view));
     if (!status.ok()) return Report(transfer, false, std::string(status.message()));
     const SnapshotHead head = {KindOf(files->path), Fields::SnapshotData(*held).size(),
                                Fields::SnapshotMetadata(*held)};

@@ -13,6 +13,7 @@
 
 #include "adapters/raft_network/internal/conf_state.h"
 #include "codec/raftpb_wire.h"
+#include "google/protobuf/wire_format_lite.h"
 #include "raftpb/hawser_raftpb.pb.h"
 #include "tests/adapters/raft_network/ports.pb.h"
 
@@ -158,6 +159,29 @@ TEST(ProtobufFieldsTest, FurtherFieldsAreFoundInAMessageThatProtobufCannotSerial
     FurtherFields refused;
     EXPECT_FALSE(FindFurther(message, is_snap, &refused, bytes_max));
   }
+}
+
+TEST(ProtobufFieldsTest, SizesOfFieldsAbove4GiBAreThoseOfProtobuf) {
+  using google::protobuf::internal::WireFormatLite;
+  for (const size_t mib : {1, 300, 2100, 4096, 4200, 5000}) {
+    EXPECT_EQ(NestedSize(mib << 20), 1 + WireFormatLite::LengthDelimitedSize(mib << 20));
+  }
+}
+
+TEST(ProtobufFieldsTest, SnapshotKeepsItsDataWhileItsFurtherFieldsAreFound) {
+  using Fields = ProtobufFields<ports::Message>;
+  ports::Message snap;
+  snap.set_msg_type(ports::MsgSnapshot);
+  snap.mutable_snapshot()->set_data(std::string(1000, 's'));
+  snap.mutable_snapshot()->set_file("name");
+  ViewStorage expected;
+  const std::string bytes = snap.SerializeAsString();
+  ViewStorage storage;
+  MessageView view = Fields::ViewOf(snap, &storage.entries);
+  ASSERT_TRUE(
+      (Conversion<ports::Message, Fields>::AddFurtherOfSnapshot(&snap, &storage, &view).ok()));
+  EXPECT_EQ(snap.SerializeAsString(), bytes);
+  EXPECT_EQ(view.unknown_fields, SentView<Fields>(snap, &expected).unknown_fields);
 }
 
 struct FirstEntryFields : ProtobufFields<ports::Message> {
