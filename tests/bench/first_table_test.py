@@ -53,7 +53,7 @@ class FirstTableTest(unittest.TestCase):
     def test_rows_that_need_namespaces_are_left_out_with_one_reason(self):
         with unittest.mock.patch.dict(os.environ, PATH="/nowhere"):
             answers = {question.subject: first_table.answer(question, pathlib.Path("/nowhere"))
-                       for question in first_rows.QUESTIONS[3:5]}
+                       for question in first_rows.QUESTIONS[2:4]}
         answers["CPU time"] = [first_rows.compared("CPU us", "plain TCP", [1234] * 5, [3.21] * 5)]
         text = " ".join(first_table.report(answers, is_busy=False).split())
         self.assertIn("| CPU us | 1,230 | 3.21 | plain TCP | 384x worse | 384-384 |", text)
