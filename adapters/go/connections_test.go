@@ -142,6 +142,11 @@ func TestProvenConnectionServesOnlyItsNode(t *testing.T) {
 			expectStatus(t, err, NotSent, "")
 			proven, err := call(1)
 			must(t, err)
+			// The first call can arrive before the link is reported.
+			deadline := time.Now().Add(patience)
+			for !(server.Connected(1) && proven.Connected(2)) && time.Now().Before(deadline) {
+				time.Sleep(time.Millisecond)
+			}
 			if !server.DialedBy(1) || server.DialedBy(3) || proven.DialedBy(2) || !proven.Connected(2) {
 				t.Errorf("the link is not known to be dialed by node 1: %s", server.Describe())
 			}

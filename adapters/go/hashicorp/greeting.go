@@ -77,8 +77,19 @@ func (c *connection) greet(timeout time.Duration) (*greeting, error) {
 		return nil, err
 	}
 	c.server.learn(g.server)
-	c.greeting.Store(g)
+	c.keepGreeting(g)
 	return g, nil
+}
+
+// keepGreeting stores g, unless a later greeting, which names the server, has overtaken it.
+func (c *connection) keepGreeting(g *greeting) {
+	for {
+		kept := c.greeting.Load()
+		isOvertaken := kept != nil && len(kept.server) > 0 && len(g.server) == 0
+		if isOvertaken || c.greeting.CompareAndSwap(kept, g) {
+			return
+		}
+	}
 }
 
 func decodeGreeting(response []byte) (*greeting, error) {

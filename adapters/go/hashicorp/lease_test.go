@@ -65,6 +65,16 @@ func TestFastElectionReadNeedsEntryOfTerm(t *testing.T) {
 	expectErrorWith(t, newTransport(t).LeaseReadBarrier(patience), "NewRaft")
 }
 
+func TestGreetingFromBeforeNewRaftDoesNotReplaceThePromise(t *testing.T) {
+	c := &connection{}
+	c.keepGreeting(&greeting{})
+	c.keepGreeting(&greeting{server: []byte("named"), promise: longLease})
+	c.keepGreeting(&greeting{})
+	if c.promise() != longLease {
+		t.Errorf("the promise is %v", c.promise())
+	}
+}
+
 func TestFastElectionWrappedTransportHasLeaseFromServersThatPromise(t *testing.T) {
 	t.Parallel()
 	leader, wrapped := newVoter(t, longLease), newVoter(t, longLease)
