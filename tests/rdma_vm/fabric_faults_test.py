@@ -15,6 +15,7 @@ start memory 1 2 64; finish memory
 both partner
 until grep -q 'cut 1:' output || [[ ! -e /proc/${pids[1]} ]]; do sleep 0.1; done
 kill ${pids[2]}; finish partner
+ip rule add pref 1 ipproto tcp lookup local  # TCP avoids the wire, so only RDMA is blocked.
 rdma_wire mute 1; both blocked; finish blocked
 """
 
