@@ -249,8 +249,9 @@ bool FindFurther(const Message& message, bool is_snap, FurtherFields* further,
   std::optional<std::string> rest = size > bytes_max
                                         ? RestOfHugeMessage(message, is_snap, bytes_max)
                                         : RestOfMessage(message, is_snap);
-  if (rest.has_value()) further->of_message = *std::move(rest);
-  return rest.has_value();
+  if (!rest.has_value()) return false;
+  further->of_message = *std::move(rest);
+  return true;
 }
 
 // Adds the fields in `rest` to `part`, except those in `present`. Returns false if they are
