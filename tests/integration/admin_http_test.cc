@@ -186,14 +186,15 @@ TEST(AdminHttpTest, GarbageAndLargeRequestsAreRefused) {
   ExpectStatus(200, Ask(address, Request()));
 }
 
-TEST(AdminHttpTest, ScrapesDoNotReadTheTransport) {
-  const AdminPair pair(WithPage());
+TEST(AdminHttpTest, ScrapesReadTheTransportOncePerInterval) {
+  admin::AdminOptions options = WithPage();
+  options.interval_ms = 1000;
+  const AdminPair pair(options);
   const uint64_t before = pair.admin->looks();
   const absl::Time begin = absl::Now();
   for (int i = 0; i < 100; ++i) {
     ExpectStatus(200, Ask(pair.admin->http_address(), Request("", "/metrics")));
   }
-  // The history needs one look a second.
   const auto seconds = static_cast<uint64_t>(absl::ToInt64Seconds(absl::Now() - begin));
   EXPECT_LE(pair.admin->looks() - before, seconds + 2);
 }

@@ -255,8 +255,9 @@ TEST_F(RaftNetworkClusterTest, LeaderLeavesAndDemotedVoterStaysAfterAJointSnapsh
   EXPECT_EQ(leader().removals, 0);  // The others can still need its vote.
   leader_ = 2;
   ExpectRemoved(1);
-  ASSERT_TRUE(RunUntil([&] { return member(3).members().voters_outgoing().empty(); }));
+  // Member 3 learns of the commit only from the next leader if its response came too late.
   Elect(2);
+  ASSERT_TRUE(RunUntil([&] { return member(3).members().voters_outgoing().empty(); }));
   Commit("with a learner");
   ExpectEqualStates();
   EXPECT_EQ(member(3).network.removed(), std::set<NodeId>{1});
