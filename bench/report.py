@@ -9,6 +9,7 @@
 """
 
 import argparse
+import contextlib
 import html
 import json
 import math
@@ -503,6 +504,15 @@ def read(path):
     return results
 
 
+def is_result(path: str) -> bool:
+    """Returns true if a path has the name of a result, or is a file that contains JSON."""
+    if os.path.isfile(path):
+        with contextlib.suppress(OSError, ValueError, RecursionError), open(path, "rb") as file:
+            json.load(file)
+            return True
+    return path.lower().endswith(".json")
+
+
 def write(path, text):
     try:
         with open(path, "w", encoding="utf-8") as file:
@@ -533,7 +543,7 @@ def main():
     parser.add_argument("--svg", metavar="FILE")
     arguments = parser.parse_args()
     for output in (arguments.html, arguments.svg):
-        if output and output.lower().endswith(".json"):
+        if output and is_result(output):
             fail(f"{output} looks like a result, and is not overwritten; name the output first")
     all_results = [read(path) for path in arguments.results]
     if arguments.hgrm:

@@ -105,6 +105,13 @@ class ReportFilesTest(unittest.TestCase):
         with open("/dev/full", "wb") as full:
             self.check_refused("standard output: No space left", "run.json", output=full)
 
+    def test_result_with_any_name_is_not_overwritten(self) -> None:
+        other = self.file.with_name("result")
+        other.write_bytes(self.file.read_bytes())
+        self.check_refused("result looks like a result", "--html=result", "result")
+        self.check_refused("result looks like a result", "--svg=result", "run.json")
+        self.assertEqual(self.file.read_bytes(), other.read_bytes())
+
     def test_closed_pipe_gets_no_message(self) -> None:
         reader, writer = os.pipe()
         os.close(reader)
