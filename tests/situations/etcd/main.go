@@ -32,6 +32,9 @@ const (
 	clientPortOffset = 200
 	requestBytesMax  = 1024 * mib // The default is 1.5 MiB.
 	bytesPerTimeout  = 32 * mib   // A write can take one more requestTimeout for each.
+
+	// The ballast is written as entries, which must fit the lowest message_bytes_max of a soak.
+	ballastPerMiB = 8
 )
 
 var (
@@ -307,8 +310,11 @@ func (s *server) remove(name string) error {
 // etcd drops no entries for 30 s after sending a snapshot.
 func (s *server) snapshot(ballastMiB uint64) error {
 	ballast, err := s.local(ballastPrefix)
-	for number := uint64(len(ballast)) + 1; err == nil && number <= ballastMiB; number++ {
-		err = s.put(ballastPrefix, number, entryOf(number, mib))
+	for done := uint64(len(ballast)) / ballastPerMiB; err == nil && done < ballastMiB; done++ {
+		_, err = repeat(forever, ballastPerMiB, ballastPerMiB, func(i uint64) error {
+			number := done*ballastPerMiB + i + 1
+			return s.put(ballastPrefix, number, entryOf(number, mib/ballastPerMiB))
+		})
 	}
 	if err != nil {
 		return err
