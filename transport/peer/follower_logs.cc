@@ -183,6 +183,7 @@ void FollowerLogs::Forget(GroupId group) {
     if (slot == nullptr) continue;
     Forgotten* const forgotten = forgotten_.FindOrAdd(group);
     forgotten->slots[table] = {slot->term, slot->index};
+    forgotten->confirmed_index = responses().ConfirmedIndex(group);
     forgotten->seen_ns = turn_->now_ns();
   }
 }
@@ -203,7 +204,7 @@ const SlotState* FollowerLogs::Slot(Table table, GroupId group) const {
 
 bool FollowerLogs::IsConfirmationForgotten(GroupId group) const {
   const Forgotten* const forgotten = forgotten_.Find(group);
-  const uint64_t index = forgotten == nullptr ? 0 : forgotten->slots[kReceivedUrgent].second;
+  const uint64_t index = forgotten == nullptr ? 0 : forgotten->confirmed_index;
   return index != 0 && index == responses().ConfirmedIndex(group);
 }
 

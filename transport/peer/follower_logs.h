@@ -101,6 +101,7 @@ class FollowerLogs {
   // a slot, so one that still has these values is ignored.
   struct Forgotten {
     std::array<std::pair<uint64_t, uint64_t>, kTables> slots{};
+    uint64_t confirmed_index = 0;  // After a rejection, this is its hint, which no slot has.
     int64_t seen_ns = 0;
   };
 

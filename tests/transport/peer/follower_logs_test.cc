@@ -214,6 +214,28 @@ TEST_F(FollowerLogsTest, ConfirmationOfADeletedGroupDoesNotCountForItsSuccessor)
   EXPECT_EQ(Watch(100).other_logs.entries, 3u);
 }
 
+TEST_F(FollowerLogsTest, RejectionOfADeletedGroupDoesNotCountForItsSuccessor) {
+  Open();
+  AppendToAll(100);
+  Declare(70, {{1}, {2}, {3}});
+  for (int i = 0; i < 9; ++i) Append(70);
+  MessageView rejection = TestMessage(MessageType::kAppResp);
+  rejection.reject = true;
+  rejection.index = 10;
+  rejection.reject_hint = 8;
+  Watch(1);
+  ASSERT_EQ(followers_[2]->Send(1, 70, rejection), SendResult::kAccepted);
+  EXPECT_EQ(Watch(2).other_logs.entries, 2u);
+  Declare(70, {});
+  Declare(70, {{1}, {2}, {3}});
+  silent_.insert({2, 70});
+  last_index_[70] = 0;
+  Append(70);
+  Watch(2);
+  for (int i = 0; i < 3; ++i) Append(70);
+  EXPECT_EQ(Watch(100).other_logs.entries, 4u);
+}
+
 TEST_F(FollowerLogsTest, BusiestGroupsFollowTheirDeclaredMembers) {
   Open();
   Declare(1, {{1}, {3}});
