@@ -26,12 +26,14 @@ namespace hawser {
 // Runs a Core turn by turn, in the threads of the application, in its own thread, or in both.
 //
 // Each node has one instance. A turn handles messages and commands of other threads, sends what is
-// due, handles the events of links, and sends what these have caused. Only the Loop reads the clock
-// for the Core. The comments of the methods say where they can be called.
+// due, handles the events of links, and sends what these have caused. The Core gets its time from
+// the Loop, or from the same replaceable Clock. The comments of the methods say where they can be
+// called.
 //
-// TryEnter alone decides who may run the loop, for all interfaces. A thread that sends or describes
-// never waits for it, and uses the inbox instead. A turn waits for such a thread, which leaves
-// soon, or has it repeat the event of WaitFd. Stop waits until the loop has ended.
+// TryEnter admits one thread at a time. LoopOwner decides whose turn it is in LoopMode::kShared,
+// and Loan lets a sender borrow the sleeping loop. A thread that sends or describes never waits for
+// the loop, and uses the inbox instead. A turn waits for such a thread, which leaves soon, or has
+// it repeat the event of WaitFd. Stop waits until the loop has ended.
 class Loop final : public LoopThread, public LinkAcceptor {
  public:
   // All pointers must outlive the Loop, except that it does not use `core` in its destructor.
