@@ -5,6 +5,7 @@
 
 #include <array>
 #include <cstddef>
+#include <utility>
 
 #include "codec/message_view.h"
 #include "transport/lane.h"
@@ -30,7 +31,9 @@ class MessageBatch {
     const bool shares = queue != nullptr && ++queue->messages > kSingleMessages && hold.empty();
     QueuedMessage* const copy =
         shares ? pool_->MakeInPiece(message, &queue->piece) : pool_->Make(message, hold);
-    if (copy != nullptr) messages_.PushFront(copy);
+    if (copy == nullptr) return nullptr;
+    copy->previous = std::exchange(recent_[messages_.size() % recent_.size()], copy);
+    messages_.PushFront(copy);
     return copy;
   }
 
@@ -59,6 +62,8 @@ class MessageBatch {
   MessagePool* const pool_;
   std::array<Queue, 12> queues_;
   MessageList messages_;
+  // Each message points to a much earlier one, which the event loop can load before it gets there.
+  std::array<QueuedMessage*, 12> recent_{};
 };
 
 }  // namespace hawser

@@ -51,7 +51,7 @@ struct QueuedMessage {
   uint32_t users = 1;
   uint32_t removals = 0;              // AdmissionControl::removals when the message was accepted.
   uint32_t array_bytes = 0;           // What AdmissionControl::AddArrays has counted.
-  QueuedMessage* previous = nullptr;  // Set while the message is in a SendQueue.
+  QueuedMessage* previous = nullptr;  // In a SendQueue. Before that, only a hint for prefetching.
   AdmissionControl* admission = nullptr;  // Tells Core::Enqueue the peer.
   MessageView view;
   Hold hold;

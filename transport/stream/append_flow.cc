@@ -28,7 +28,16 @@ AppendFlow::Range AppendFlow::NewEntries(const Replica& replica, const MessageVi
 AppendFlow::Range AppendFlow::OnAppend(GroupId group, const MessageView& append,
                                        const CodecLimits& limits) {
   if (append.entries.empty()) return {};
-  Replica& replica = FindOrAddKey({group, append.to}, &replicas_);
+  const Key key = {group, append.to};
+  if (const auto found = settled_.find(key); found != settled_.end()) {
+    Settled& settled = found->second;
+    if (settled.term == append.term && settled.end == append.index) {
+      settled.end += append.entries.size();
+      return {0, append.entries.size()};
+    }
+    Unsettle(key);
+  }
+  Replica& replica = FindOrAddKey(key, &replicas_);
   if (replica.term != append.term) replica = {append.term, 0, std::nullopt, 0, std::nullopt};
   Range range = NewEntries(replica, append);
   if (range.begin == range.end) return range;
@@ -45,8 +54,10 @@ AppendFlow::Range AppendFlow::OnAppend(GroupId group, const MessageView& append,
 }
 
 void AppendFlow::OnRefused(GroupId group, const MessageView& part) {
+  if (part.entries.empty()) return;
+  Unsettle({group, part.to});
   Replica* const replica = Find({group, part.to}, part.term);
-  if (replica == nullptr || part.entries.empty()) return;
+  if (replica == nullptr) return;
   replica->missing = part.index + 1;
   replica->end = part.index;
   if (replica->probe != part.index) return;
@@ -55,7 +66,9 @@ void AppendFlow::OnRefused(GroupId group, const MessageView& part) {
 }
 
 void AppendFlow::OnResponse(GroupId group, const MessageView& response) {
-  Replica* const replica = Find({group, response.from}, response.term);
+  const Key key = {group, response.from};
+  if (response.reject) Unsettle(key);
+  Replica* const replica = Find(key, response.term);
   if (replica == nullptr) return;
   const uint64_t index = response.index;
   const uint64_t missing = replica->missing.value_or(UINT64_MAX);
@@ -77,6 +90,9 @@ void AppendFlow::OnResponse(GroupId group, const MessageView& response) {
     // If the follower has the entries from elsewhere, such as a snapshot, the Raft never goes back.
     if (index >= missing) replica->missing.reset();
   }
+  if (replica->missing.has_value()) return;
+  FindOrAddKey(key, &settled_) = {replica->term, replica->end};
+  replicas_.erase(key);
 }
 
 void AppendFlow::OnReceived(GroupId group, const MessageView& message) {
@@ -92,7 +108,16 @@ bool AppendFlow::MayBeginRun(GroupId group, const MessageView& append) const {
   return found == commits_.end() || append.index >= found->second;
 }
 
+void AppendFlow::Unsettle(Key key) {
+  const auto node = settled_.extract(key);
+  if (node.empty()) return;
+  Replica& replica = FindOrAddKey(key, &replicas_);
+  replica.term = node.mapped().term;
+  replica.end = node.mapped().end;
+}
+
 AppendFlow::Replica* AppendFlow::Find(Key key, uint64_t term) {
+  if (replicas_.empty()) return nullptr;
   const auto found = replicas_.find(key);
   return found == replicas_.end() || found->second.term != term ? nullptr : &found->second;
 }

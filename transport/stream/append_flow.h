@@ -42,7 +42,10 @@ class AppendFlow {
   // Takes each MsgAppResp of the node.
   void OnResponse(GroupId group, const MessageView& response);
   // Must be called when messages to the node may have been lost.
-  void OnLoss() { replicas_.clear(); }
+  void OnLoss() {
+    settled_.clear();
+    replicas_.clear();
+  }
 
   // Takes each other message of the node, if runs are merged.
   void OnReceived(GroupId group, const MessageView& message);
@@ -65,11 +68,23 @@ class AppendFlow {
     std::optional<uint64_t> missing;
   };
 
+  // A Replica that has neither `probe` nor `missing`.
+  struct Settled {
+    uint64_t term = 0;
+    uint64_t end = 0;
+  };
+
   // Returns the entries that must travel, without regard to limits.
   static Range NewEntries(const Replica& replica, const MessageView& append);
-  // Returns null if no append of `term` was sent to the replica.
+  // Moves the replica to `replicas_` if it is settled.
+  void Unsettle(Key key);
+  // Returns null if the replica is settled, or if no append of `term` was sent to it.
   Replica* Find(Key key, uint64_t term);
 
+  // A replica is in at most one of these tables. With thousands of groups, each access to a large
+  // table misses the processor's cache. So the usual append needs only the first table, which is
+  // compact, and the usual response only the second one, which is almost empty.
+  absl::flat_hash_map<Key, Settled> settled_;
   absl::flat_hash_map<Key, Replica> replicas_;
   // The highest index that the messages of the node can have made each local replica commit.
   absl::flat_hash_map<Key, uint64_t> commits_;

@@ -98,6 +98,7 @@ class LoopThread {
     size_t count = 0;
     for (QueuedMessage* newest = messages_.exchange(nullptr); newest != nullptr; ++count) {
       QueuedMessage* const message = std::exchange(newest, newest->next);
+      __builtin_prefetch(message->previous, /*rw=*/1);
       (*lanes)[static_cast<int>(message->lane)].PushFront(message);
     }
     return count;

@@ -155,6 +155,33 @@ TEST_F(AppendFlowTest, FollowerWithTheEntriesClosesTheGap) {
   EXPECT_EQ(Send(50, 60), Span(50, 60));
 }
 
+TEST_F(AppendFlowTest, RulesApplyAgainAfterAppendsThatWereConfirmed) {
+  for (group_ = 1; group_ <= 4; ++group_) {
+    Send(0, 2);
+    Accept(2);
+    EXPECT_EQ(Send(2, 4), Span(2, 4));
+    EXPECT_EQ(Send(4, 6), Span(4, 6));
+  }
+  group_ = 1;
+  EXPECT_EQ(Send(2, 8), Span(6, 8));
+  group_ = 2;
+  Reject(4);
+  EXPECT_EQ(Send(6, 8), Span(6, 6));
+  EXPECT_EQ(Send(2, 8), Span(2, 8));
+  group_ = 3;
+  SendAndRefuse(6, 8);
+  EXPECT_EQ(Send(8, 10), Span(8, 8));
+  group_ = 4;
+  ++term_;
+  EXPECT_EQ(Send(6, 8), Span(6, 8));
+  EXPECT_EQ(Send(6, 8), Span(6, 6));
+  --term_;
+  group_ = 1;
+  Accept(8);
+  flow_.OnLoss();
+  EXPECT_EQ(Send(6, 8), Span(6, 8));
+}
+
 TEST_F(AppendFlowTest, OtherGroupsReplicasAndTermsAreNotAffected) {
   Send(10, 20);
   group_ = 2;
