@@ -41,7 +41,6 @@ class Sender {
     transport_ = transport;
     warnings_ = warnings;
     storages_used_ = 0;
-    messages_max_ = kFirstBatchMessages;
   }
 
   // Returns storage for the view of one more message, which must be the next one for Add.
@@ -56,7 +55,7 @@ class Sender {
   void Add(NodeId node, GroupId group, const MessageView& view) {
     batch_.push_back({node, group, view, {}});
     batch_bytes_ += EntryBytes(view);
-    if (batch_bytes_ >= kBatchBytes || batch_.size() >= messages_max_) Flush();
+    if (batch_bytes_ >= kBatchBytes || batch_.size() >= kBatchMessages) Flush();
   }
 
   // Sends a message behind those that were added. `owner` keeps its bytes valid until they are
@@ -90,8 +89,6 @@ class Sender {
   // A larger batch would save no time, and its views would leave the processor's cache.
   static constexpr size_t kBatchBytes = 256 << 10;
   static constexpr size_t kBatchMessages = 1024;
-  // The followers work on these messages while the rest of a long Ready is converted.
-  static constexpr size_t kFirstBatchMessages = 32;
 
   void Flush() {
     if (batch_.size() == 1) {
@@ -102,7 +99,6 @@ class Sender {
     for (const BatchMessage& each : batch_) OnResult(each.group, each.message, each.result);
     batch_.clear();
     batch_bytes_ = storages_used_ = 0;
-    messages_max_ = kBatchMessages;
   }
 
   void OnResult(GroupId group, const MessageView& view, SendResult result) {
@@ -132,7 +128,6 @@ class Sender {
   size_t storages_used_ = 0;
   std::vector<BatchMessage> batch_;
   size_t batch_bytes_ = 0;
-  size_t messages_max_ = 0;
   Unreachable unreachable_;
 };
 
