@@ -50,7 +50,7 @@ class AppendTimer {
 // A group may never respond, for example because the peer has deleted its replica. So a later
 // append of another group is watched as well. Its response shows that the peer is not slow, and
 // ends both measurements if the first one has lasted for long. Each Peer has one instance. Loop
-// thread only.
+// thread only. `Responses` is the FollowerLogs, which depend on this class.
 class ResponseTimer {
  public:
   // Records that an append with entries, which was accepted at `accepted_ns`, is sent. `append` is
@@ -69,13 +69,14 @@ class ResponseTimer {
   }
   // Must be called when a frame with responses was received, if waits() is true. Returns the time
   // that a measured append has taken, or -1 if the peer has not responded to any.
-  int64_t OnResponses(const MessageDecoder& responses, int64_t now_ns) {
-    const SlotState* const last = responses.StateOf(first_->group);
+  template <typename Responses>
+  int64_t OnResponses(const Responses& responses, int64_t now_ns) {
+    const SlotState* const last = responses.LastResponse(first_->group);
     first_is_unknown_ = last == nullptr;
     int64_t took_ns = -1;
     if (Confirms(last, *first_)) {
       took_ns = now_ns - first_->accepted_ns;
-    } else if (later_ && Confirms(responses.StateOf(later_->group), *later_)) {
+    } else if (later_ && Confirms(responses.LastResponse(later_->group), *later_)) {
       const int64_t later_ns = later_->accepted_ns;
       if (later_ns - first_->accepted_ns >= kLaterNs) took_ns = now_ns - later_ns;
       later_.reset();
@@ -95,13 +96,15 @@ class ResponseTimer {
   bool waits() const { return first_.has_value(); }
   // Returns how long the peer has responded to none of the watched appends. Returns 0 if there is
   // none, or if the peer does not respond to appends with messages of Raft.
-  int64_t waiting_ns(const MessageDecoder& responses, int64_t now_ns) const {
+  template <typename Responses>
+  int64_t waiting_ns(const Responses& responses, int64_t now_ns) const {
     if (!first_ || !waiting_since_ns_ || responses.ConfirmedIndex(first_->group) == 0) return 0;
     return now_ns - *waiting_since_ns_;
   }
   // Returns true if the last response in the group of the measured append was a rejection.
-  bool IsRejected(const MessageDecoder& responses) const {
-    const SlotState* const last = first_ ? responses.StateOf(first_->group) : nullptr;
+  template <typename Responses>
+  bool IsRejected(const Responses& responses) const {
+    const SlotState* const last = first_ ? responses.LastResponse(first_->group) : nullptr;
     return last != nullptr && last->rejected;
   }
 

@@ -177,6 +177,7 @@ void FollowerLogs::AddToSweep(GroupId group, const Distance& distance) {
 
 void FollowerLogs::Forget(GroupId group) {
   lags_.Erase(group);
+  response_timer_->Cancel(group);
   EraseIf(&remembered_, [group](const LogStatus& log) { return log.group == group; });
   for (const Table table : {kSentAppends, kSentUrgent, kReceivedAppends, kReceivedUrgent}) {
     const SlotState* const slot = AnySlot(table, group);
@@ -204,8 +205,10 @@ const SlotState* FollowerLogs::Slot(Table table, GroupId group) const {
 
 bool FollowerLogs::IsConfirmationForgotten(GroupId group) const {
   const Forgotten* const forgotten = forgotten_.Find(group);
-  const uint64_t index = forgotten == nullptr ? 0 : forgotten->confirmed_index;
-  return index != 0 && index == responses().ConfirmedIndex(group);
+  const SlotState* const slot = forgotten == nullptr ? nullptr : responses().StateOf(group);
+  return slot != nullptr && slot->index != 0 &&
+         slot->index == forgotten->slots[kReceivedUrgent].second &&
+         responses().ConfirmedIndex(group) == forgotten->confirmed_index;
 }
 
 uint64_t FollowerLogs::ConfirmedIndex(GroupId group) const {

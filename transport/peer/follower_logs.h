@@ -67,6 +67,14 @@ class FollowerLogs {
   // Forgets what earlier messages have said about `group`, whose terms and indexes can start again.
   void Forget(GroupId group);
 
+  // Returns the state after the peer's last response in `group`, or null if that is forgotten.
+  const SlotState* LastResponse(GroupId group) const {
+    const bool is_forgotten = !forgotten_.empty() && IsConfirmationForgotten(group);
+    return is_forgotten ? nullptr : responses().StateOf(group);
+  }
+  // Returns the last entry that the peer has confirmed, or 0.
+  uint64_t ConfirmedIndex(GroupId group) const;
+
   std::vector<LogStatus> Describe(absl::Span<const GroupStatus> busiest) const;
   // Returns the result of the last complete sweep.
   const OtherLogs& other_logs() const { return other_logs_; }
@@ -128,8 +136,6 @@ class FollowerLogs {
   const SlotState* Slot(Table table, GroupId group) const;
   // A response to a heartbeat changes the term of a forgotten slot, but not its index.
   bool IsConfirmationForgotten(GroupId group) const;
-  // Returns the last entry that the peer has confirmed, or 0.
-  uint64_t ConfirmedIndex(GroupId group) const;
   // Returns the highest term in the messages of the peer.
   uint64_t ReceivedTerm(GroupId group) const;
   // Returns true if a group may lack a slot in `slots`.

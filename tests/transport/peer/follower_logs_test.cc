@@ -214,6 +214,22 @@ TEST_F(FollowerLogsTest, ConfirmationOfADeletedGroupDoesNotCountForItsSuccessor)
   EXPECT_EQ(Watch(100).other_logs.entries, 3u);
 }
 
+TEST_F(FollowerLogsTest, ConfirmationOfADeletedGroupEndsNoMeasurementOfItsSuccessor) {
+  Open();
+  AppendToAll(100);
+  Declare(70, {{1}, {2}, {3}});
+  for (int i = 0; i < 9; ++i) Append(70);
+  const uint64_t measured = Watch(2).response_times.count();
+  Declare(70, {});
+  Declare(70, {{1}, {2}, {3}});
+  silent_.insert({2, 70});
+  last_index_[70] = 0;
+  Append(70);
+  Watch(2);
+  followers_[2]->Send(1, 1, TestMessage(MessageType::kHeartbeatResp));
+  EXPECT_EQ(Watch(1).response_times.count(), measured);
+}
+
 TEST_F(FollowerLogsTest, RejectionOfADeletedGroupDoesNotCountForItsSuccessor) {
   Open();
   AppendToAll(100);
@@ -233,6 +249,7 @@ TEST_F(FollowerLogsTest, RejectionOfADeletedGroupDoesNotCountForItsSuccessor) {
   Append(70);
   Watch(2);
   for (int i = 0; i < 3; ++i) Append(70);
+  EXPECT_FALSE(Watch(2).rejects_appends);
   EXPECT_EQ(Watch(100).other_logs.entries, 4u);
 }
 
