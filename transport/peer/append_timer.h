@@ -57,7 +57,7 @@ class ResponseTimer {
   // the state of its group.
   void OnSent(const SlotState& append, int64_t accepted_ns) {
     const Append sent = {append.group, append.term, append.index, accepted_ns};
-    if (!first_ || (first_is_unknown_ && sent.group != first_->group)) {
+    if (!first_ || first_is_unknown_) {
       Cancel();
       first_ = sent;
       waiting_since_ns_ = accepted_ns;
@@ -91,6 +91,7 @@ class ResponseTimer {
   // Ends the measurement if it waits for `group`, which will not respond.
   void Cancel(GroupId group) {
     if (first_ && first_->group == group) Cancel();
+    if (later_ && later_->group == group) later_.reset();
   }
 
   bool waits() const { return first_.has_value(); }

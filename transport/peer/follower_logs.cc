@@ -206,7 +206,7 @@ const SlotState* FollowerLogs::Slot(Table table, GroupId group) const {
 bool FollowerLogs::IsConfirmationForgotten(GroupId group) const {
   const Forgotten* const forgotten = forgotten_.Find(group);
   const SlotState* const slot = forgotten == nullptr ? nullptr : responses().StateOf(group);
-  return slot != nullptr && slot->index != 0 &&
+  return slot != nullptr && (slot->index != 0 || slot->rejected) &&
          slot->index == forgotten->slots[kReceivedUrgent].second &&
          responses().ConfirmedIndex(group) == forgotten->confirmed_index;
 }

@@ -230,6 +230,22 @@ TEST_F(FollowerLogsTest, ConfirmationOfADeletedGroupEndsNoMeasurementOfItsSucces
   EXPECT_EQ(Watch(1).response_times.count(), measured);
 }
 
+TEST_F(FollowerLogsTest, SuccessorThatPausesAtTheIndexOfADeletedGroupDoesNotLookSlow) {
+  Open();
+  Declare(70, {{1}, {2}, {3}});
+  Append(70);
+  Watch(2);
+  Declare(70, {});
+  Declare(70, {{1}, {2}, {3}});
+  last_index_[70] = 0;
+  Append(70);
+  Watch(10);
+  Append(70);
+  const PeerStatus status = Watch(1);
+  EXPECT_EQ(status.response_times.count(), 2u);
+  EXPECT_LT(status.response_times.max_us(), 100'000);
+}
+
 TEST_F(FollowerLogsTest, RejectionOfADeletedGroupDoesNotCountForItsSuccessor) {
   Open();
   AppendToAll(100);
