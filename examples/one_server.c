@@ -75,6 +75,7 @@ static int open_server(struct server* server, uv_loop_t* loop, const char* direc
   if (rv == 0) rv = raft_init(&server->raft, &server->io, &server->fsm, 1, address);
   server->raft.data = server;
   if (rv == 0) rv = raft_configuration_add(&configuration, 1, address, RAFT_VOTER);
+  /* A server with peers must do this only at the first start of a new cluster. */
   if (rv == 0) rv = raft_bootstrap(&server->raft, &configuration);
   if (rv == RAFT_CANTBOOTSTRAP) rv = 0; /* The server has been started before. */
   if (rv == 0) rv = raft_start(&server->raft);

@@ -7,8 +7,7 @@
 
 namespace hawser {
 
-// Limits and times of a node. The fields and their names stay in every later version, but their
-// defaults and their effects can change.
+// Limits and times of a node. Their defaults and effects can change with each version.
 struct Tuning {
   // --- Sizes ---
 
