@@ -25,7 +25,7 @@ struct ContentSegment {
   absl::string_view bytes;
   // Released exactly once when the receiver has taken the bytes, or the transfer has ended. If the
   // transport has gone before, this happens on the thread that calls ContentReader::Done. Without a
-  // Hold, the bytes must exist until the transport has stopped, even if the reader was destroyed.
+  // Hold, Done copies the bytes.
   Hold hold;
   // The size of the complete content; 0 if unknown. Shown as the goal of the transfer.
   uint64_t total_bytes = 0;

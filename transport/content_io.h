@@ -31,7 +31,8 @@
 
 namespace hawser {
 
-// Returns a reader of `bytes`, which must not change until `hold` is released.
+// Returns a reader of `bytes`, which must not change until `hold` is released. Without a Hold, this
+// function copies them.
 std::unique_ptr<ContentReader> ReadMemory(absl::string_view bytes, Hold hold);
 
 // Called when the content is complete. Must call `done`, now or later: the transfer succeeds if its

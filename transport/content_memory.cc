@@ -10,6 +10,7 @@
 #include "base/large_blocks.h"
 #include "transport/content_io.h"
 #include "transport/memory/checked_hold.h"
+#include "transport/memory/held_copy.h"
 
 namespace hawser {
 namespace {
@@ -21,15 +22,17 @@ constexpr size_t kMemorySegmentBytes = 1024 * 1024;
 class MemoryReader final : public ContentReader {
  public:
   MemoryReader(absl::string_view bytes, Hold hold) : total_(bytes.size()), rest_(bytes) {
+    status_ = CopyUnlessHeld(&rest_, &hold);
     if (!hold.empty()) memory_.reset(hold.argument, hold.release);
   }
 
   void Read(Done done) override {
+    if (!status_.ok()) return std::move(done)(status_);
     ContentSegment segment;
     segment.total_bytes = total_;
     segment.bytes = rest_.substr(0, kMemorySegmentBytes);
     rest_.remove_prefix(segment.bytes.size());
-    if (memory_.use_count() != 0 && !segment.bytes.empty()) {
+    if (!segment.bytes.empty()) {
       segment.hold = {[](void* share) { delete static_cast<SharedMemory*>(share); },
                       new SharedMemory(memory_)};
     }
@@ -43,6 +46,7 @@ class MemoryReader final : public ContentReader {
 
   const size_t total_;
   absl::string_view rest_;
+  absl::Status status_;
   SharedMemory memory_;  // Releases the Hold of the application. Each segment shares it.
 };
 

@@ -63,7 +63,7 @@ class EndlessReader : public ContentReader {
   explicit EndlessReader(const std::string& records) : data_(records) {}
 
   void Read(Done done) override {
-    std::move(done)(ContentSegment{data_.Next(kBulkMessageBytes), {}});
+    std::move(done)(ContentSegment{data_.Next(kBulkMessageBytes), {[](void*) {}, nullptr}});
   }
 
  private:

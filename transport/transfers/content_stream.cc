@@ -3,6 +3,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/log.h"
 #include "transport/memory/checked_hold.h"
+#include "transport/memory/held_copy.h"
 
 namespace hawser {
 namespace {
@@ -53,12 +54,14 @@ ContentReader::Done ContentSource::MakeDone() {
       [reader = reader_, relay = relay_, checks = limits_->checks_holds(),
        self = weak_from_this()](absl::StatusOr<ContentSegment> result) {
         std::unique_ptr<Segment, void (*)(void*)> segment(nullptr, &Segment::Unref);
-        if (result.ok()) {
+        absl::Status status = result.status();
+        if (status.ok()) {
           Hold& hold = result->hold;
           if (checks && !hold.empty()) hold = CheckedHold(result->bytes, hold);
-          segment.reset(new Segment{result->bytes, hold, result->total_bytes});
+          status = CopyUnlessHeld(&result->bytes, &hold);
+          if (status.ok()) segment.reset(new Segment{result->bytes, hold, result->total_bytes});
         }
-        relay->Run([self, status = result.status(), segment = std::move(segment)]() mutable {
+        relay->Run([self, status, segment = std::move(segment)]() mutable {
           const std::shared_ptr<ContentSource> source = self.lock();
           if (source != nullptr) source->OnRead(status, segment.release());
         });

@@ -25,6 +25,35 @@ TEST_F(TransferCarryTest, SnapshotArrives) {
   ExpectNothingLeft();
 }
 
+TEST_F(TransferCarryTest, MemoryWithoutAHoldCanChangeAtOnce) {
+  Open();
+  const std::string content = TestContent(3 * 1000 * 1000);
+  std::string buffer = content;
+  std::unique_ptr<ContentReader> reader = ReadMemory(buffer, {});
+  buffer.assign(buffer.size(), 'x');
+  ASSERT_TRUE(Ends(SendSnapshot(std::move(reader))));
+  ASSERT_EQ(snapshots_.size(), 1u);
+  EXPECT_TRUE(snapshots_[0] == content);
+  ExpectNothingLeft();
+}
+
+TEST_F(TransferCarryTest, ReaderWithoutHoldsCanReuseItsBuffer) {
+  struct Reader : ContentReader {
+    void Read(Done done) override {
+      buffer.assign(next <= 'c' ? 4 : 0, next);
+      ++next;
+      std::move(done)(ContentSegment{buffer, {}});
+    }
+    std::string buffer;
+    char next = 'a';
+  };
+  Open();
+  ASSERT_TRUE(Ends(SendSnapshot(std::make_unique<Reader>())));
+  ASSERT_EQ(snapshots_.size(), 1u);
+  EXPECT_EQ(snapshots_[0], "aaaabbbbcccc");
+  ExpectNothingLeft();
+}
+
 TEST_F(TransferCarryTest, CallSendsAndReceivesContent) {
   Open();
   const std::string content = TestContent(3 * 1000 * 1000);
