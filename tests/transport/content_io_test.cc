@@ -246,10 +246,12 @@ TEST_F(ReadFileTest, PipeMustHaveTheAnnouncedSize) {
 
 TEST_F(ReadFileTest, SegmentsStateTheSizeOfTheContent) {
   const std::unique_ptr<ContentReader> file = ReadDescriptor(Open(), &RunNow);
-  const ContentSegment segment = *ReadOnce(file.get());
-  EXPECT_EQ(segment.total_bytes, content_.size());
-  segment.hold.release(segment.hold.argument);
-  EXPECT_EQ(ReadOnce(ReadMemory(content_, {}).get())->total_bytes, content_.size());
+  const std::unique_ptr<ContentReader> memory = ReadMemory(content_, {});
+  for (ContentReader* const reader : {file.get(), memory.get()}) {
+    const ContentSegment segment = *ReadOnce(reader);
+    EXPECT_EQ(segment.total_bytes, content_.size());
+    segment.hold.release(segment.hold.argument);
+  }
 }
 
 TEST_F(ReadFileTest, EmptyPipeThatDoesNotBlockIsAwaited) {

@@ -235,6 +235,8 @@ TEST_F(FollowerLogsTest, SuccessorThatPausesAtTheIndexOfADeletedGroupDoesNotLook
   Declare(70, {{1}, {2}, {3}});
   Append(70);
   Watch(2);
+  Append(71);
+  Watch(1);
   Declare(70, {});
   Declare(70, {{1}, {2}, {3}});
   last_index_[70] = 0;
@@ -242,7 +244,7 @@ TEST_F(FollowerLogsTest, SuccessorThatPausesAtTheIndexOfADeletedGroupDoesNotLook
   Watch(10);
   Append(70);
   const PeerStatus status = Watch(1);
-  EXPECT_EQ(status.response_times.count(), 2u);
+  EXPECT_EQ(status.response_times.count(), 3u);
   EXPECT_LT(status.response_times.max_us(), 100'000);
 }
 

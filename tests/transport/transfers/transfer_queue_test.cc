@@ -227,7 +227,7 @@ TEST_F(TransferTest, SnapshotsThatStallOneAfterTheOtherLeaveCreditForAppends) {
   };
   static const auto* const content = new std::string(16 << 20, 'x');
   for (GroupId group = 1; group <= 64; ++group) {
-    SendSnapshot(ReadMemory(*content, {}), kNever, group);
+    SendSnapshot(ReadMemory(*content, {[](void*) {}, nullptr}), kNever, group);
     cluster_.RunFor(400);
   }
   EXPECT_EQ(kept.size(), 64u);
