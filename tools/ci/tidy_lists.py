@@ -25,7 +25,7 @@ LAYERS = (
     # Plain values, which all layers use.
     ("transport/", "transport/link/address.", "transport/link/link_ticket.",
      "transport/memory/checked_hold.", "transport/memory/content_share.",
-     "transport/memory/segment_buffers."),
+     "transport/memory/held_copy.", "transport/memory/segment_buffers."),
     ("codec/", "raftpb/"),
     ("base/",),
 )
