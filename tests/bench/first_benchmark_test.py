@@ -37,9 +37,9 @@ class FirstBenchmarkTest(unittest.TestCase):
         left_out = " ".join(report.partition("Left out: ")[2].split())
         for row, subject, count in (("outage", "outage", 1), ("codec:", "rates", 4),
                                     ("JSON", "compression", 2), ("heartbeat", "heartbeats", 2),
-                                    ("commits/s", "RDMA", 4), ("30 ms path", "long path", 1),
-                                    ("commit in us, emulated", "commit time", 1),
-                                    ("RDMA, TLS", "commit time", 2),
+                                    ("C-Raft commits/s", "RDMA", 4), ("30 ms path", "long path", 1),
+                                    ("RDMA, TLS", "RaftNetwork", 3),
+                                    ("gRPC, TLS", "RaftNetwork", 3),
                                     ("RDMA is cut", "fallback", 1)):
             self.assertEqual(names.count(row), 0 if subject in left_out else count, report)
         self.assertEqual(names.count("CPU us"), 2, report)
