@@ -36,7 +36,7 @@ TEST(ReplicateOptionsTest, DefaultFlagsRunAllContestantsAtThreeDepths) {
   const absl::StatusOr<ReplicateOptions> options =
       ParseReplicateOptions(ReplicateFlags(), kMachine);
   ASSERT_TRUE(options.ok()) << options.status();
-  EXPECT_EQ(options->workloads.size(), 3 * (ContestantsWithoutRecords() - 3));
+  EXPECT_EQ(options->workloads.size(), 3 * (ContestantsWithoutRecords() - 4));
   EXPECT_THAT(options->not_run,
               testing::Contains(HasSubstr("hawser_rdma: 127.0.0.1 is not the address of an RDMA")));
   EXPECT_EQ(options->workloads[0].depth(), 1);
@@ -184,7 +184,7 @@ TEST(ReplicateOptionsTest, TlsRunsAllContestantsThatSupportItByDefault) {
   const absl::StatusOr<ReplicateOptions> options = ParseReplicateOptions(flags, kMachine);
   ASSERT_TRUE(options.ok()) << options.status();
   EXPECT_TRUE(options->tls);
-  EXPECT_EQ(options->workloads.size(), 3u * 8);
+  EXPECT_EQ(options->workloads.size(), 3u * 10);
   for (const Workload& workload : options->workloads) {
     EXPECT_TRUE(FindContestant(workload.contestant())->can_tls) << workload.contestant();
   }
