@@ -9,6 +9,7 @@
 
 #include "base/large_blocks.h"
 #include "base/mutex.h"
+#include "base/one_thread.h"
 
 namespace hawser {
 namespace {
@@ -58,6 +59,7 @@ class WorkQueue : public std::enable_shared_from_this<WorkQueue> {
   static void* Run(void* argument) {
     const std::unique_ptr<std::shared_ptr<WorkQueue>> self(
         static_cast<std::shared_ptr<WorkQueue>*>(argument));
+    BlockFileSizeSignal();
     while (Work work = (*self)->Next()) std::move(work)();
     return nullptr;
   }

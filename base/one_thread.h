@@ -4,6 +4,7 @@
 // Runs functions on a separate thread.
 
 #include <chrono>
+#include <csignal>
 #include <deque>
 #include <functional>
 #include <future>
@@ -16,6 +17,15 @@
 #include "base/mutex.h"
 
 namespace hawser {
+
+// Makes a write of this thread beyond RLIMIT_FSIZE only fail. Otherwise, SIGXFSZ would end the
+// process, even a Go program, which survives that signal on its own threads.
+inline void BlockFileSizeSignal() {
+  sigset_t signals;
+  sigemptyset(&signals);
+  sigaddset(&signals, SIGXFSZ);
+  pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+}
 
 // Runs functions that may block, one after the other, on its own thread, which starts with the
 // first function. The destructor waits until all functions have run. If the system has no thread
@@ -61,7 +71,11 @@ class OneThread {
  private:
   bool StartLocked() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) {
     try {
-      if (!thread_.joinable()) thread_ = std::thread([this] { Run(); });
+      if (thread_.joinable()) return true;
+      thread_ = std::thread([this] {
+        BlockFileSizeSignal();
+        Run();
+      });
     } catch (const std::system_error&) {
       return false;
     }

@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 #include <pthread.h>
 #include <sys/ioctl.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -299,6 +300,22 @@ TEST(WriteNewFileTest, ErrorOfTheDiskIsReportedToAllLaterCalls) {
   Write(writer.get(), std::string(2 * kMiB, 'x')).IgnoreError();
   EXPECT_THAT(std::string(Write(writer.get(), "x").message()), HasSubstr("missing"));
   EXPECT_THAT(std::string(Finish(writer.get()).message()), HasSubstr("missing"));
+}
+
+TEST(WriteNewFileTest, FileBeyondTheLimitOfTheProcessFailsWithoutASignal) {
+  const TestDirectory directory;
+  const std::string content(1000, 'x');
+  const std::unique_ptr<ContentWriter> writer = StoreAt(directory.Path("a"), /*executor=*/nullptr);
+  rlimit usual = {};
+  ASSERT_EQ(getrlimit(RLIMIT_FSIZE, &usual), 0);
+  const rlimit low = {content.size() / 2, usual.rlim_max};
+  ASSERT_EQ(setrlimit(RLIMIT_FSIZE, &low), 0);
+  std::promise<void> written;
+  writer->Write(content, {}, [&](const absl::Status&) { written.set_value(); });
+  written.get_future().wait();
+  const absl::Status status = StartFinish(writer.get()).get();
+  ASSERT_EQ(setrlimit(RLIMIT_FSIZE, &usual), 0);
+  EXPECT_THAT(std::string(status.message()), HasSubstr("File too large"));
 }
 
 // Removing a large file can take long, which the event loop must not wait for.

@@ -121,7 +121,6 @@ TEST(LinkRecorderTest, FileWithErrorContainsFramesBefore) {
   for (rlim_t size = 60; size < 80; ++size) {
     const std::string directory = MakeDirectory(absl::StrCat("full", size));
     const int status = StatusOfChild([&] {
-      std::signal(SIGXFSZ, SIG_IGN);
       const rlimit limit = {size, size};
       setrlimit(RLIMIT_FSIZE, &limit);
       SetLogSink([](const LogLine&) {});
