@@ -53,7 +53,7 @@ class CondaTest(unittest.TestCase):
                                env={**ENVIRONMENT, "HOME": home, "TMPDIR": self.scratch})
         print(output)
         self.assertRegex(output, r"\| CPU us.*\| +[\d.]+ \| +[\d.]+ \|")
-        self.assertRegex(output, r"\| commit in us, emulated RDMA.*\| +[\d.]+ \| +[\d.]+ \|")
+        self.assertRegex(output, r"\| commit in us, RDMA, TLS, 1 client.*\| +[\d.]+ \| +[\d.]+ \|")
 
 
 if __name__ == "__main__":
