@@ -17,6 +17,18 @@ loss_cpu_time() {
   tools/benchmark
 }
 
+# Case: `RaftNetwork` over gRPC, beside TCP with protobuf
+# Each message costs more CPU time, as in the case above. To find the further fields of an entry,
+# RaftNetwork must serialize it.
+loss_raft_network() {
+  tools/benchmark
+}
+
+# Case: `RaftGroups` with busy groups, beside TCP with protobuf
+# Each message passes a queue to the event loop and an inbox, and needs the state of its group in
+# the flow rules and the codec, which is rarely in the processor's cache. No benchmark in this tree
+# measures the case.
+
 # Case: one client over gRPC
 # Each commit waits for the CPU time of the case above.
 loss_one_client() {
