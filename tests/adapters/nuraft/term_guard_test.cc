@@ -285,6 +285,8 @@ TEST_P(NuRaftTermGuardTest, EarlierEntriesCommitOnlyWithAnEntryOfTheLeadersTerm)
 
 TEST_P(NuRaftTermGuardTest, LeaderOffersItsLeadershipToNoLearner) {
   ASSERT_NO_FATAL_FAILURE(LeadSecond());
+  // Applying the leader's first entry replaces the configuration that this test changes.
+  ASSERT_TRUE(Until([&] { return raft().get_committed_log_idx() == 1; }));
   {
     const NuRaftInternals locked(&raft());
     raft().get_srv_config(2)->set_learner(true);
