@@ -115,13 +115,15 @@ TEST_F(DirectoryArchiveTest, NoNameLeavesTheDirectory) {
 }
 
 TEST_F(DirectoryArchiveTest, FileIsRemovedWithoutADescriptorAndATreeWithOne) {
+  // UndefinedBehaviorSanitizer needs descriptors to check an access to the fixture.
+  const std::string file = root_.Path("from/a.sst");
   rlimit before = {};
   ASSERT_EQ(getrlimit(RLIMIT_NOFILE, &before), 0);
   const rlimit none = {0, before.rlim_max};
   ASSERT_EQ(setrlimit(RLIMIT_NOFILE, &none), 0);
-  RemoveTree(root_.Path("from/a.sst"));
+  RemoveTree(file);
   ASSERT_EQ(setrlimit(RLIMIT_NOFILE, &before), 0);
-  EXPECT_FALSE(std::filesystem::exists(root_.Path("from/a.sst")));
+  EXPECT_FALSE(std::filesystem::exists(file));
   RemoveTree(root_.Path("from"));
   EXPECT_TRUE(root_.Names().empty());
 }
