@@ -91,6 +91,7 @@ loss_openraft_snapshots() {
 # Case: a joining member on a long path
 loss_joining_member() {
   draw openraft 336434
+  draw openraft 778265
   draw hashicorp 942194
 }
 
