@@ -18,11 +18,14 @@ loss_cpu_time() {
 }
 
 # Case: `RaftNetwork` over gRPC, beside TCP with protobuf
-# Each message costs more CPU time, as in the case above. To find the further fields of an entry,
-# RaftNetwork must serialize it.
+# Flow control, accounting and HTTP/2 cost time for each message.
 loss_raft_network() {
   tools/benchmark
 }
+
+# Case: `RaftNetwork` with further fields, beside TCP with protobuf
+# To find the further fields of an entry, RaftNetwork must serialize it. No benchmark in this tree
+# measures the case.
 
 # Case: `RaftGroups` with busy groups, beside TCP with protobuf
 # Each message passes a queue to the event loop and an inbox, and needs the state of its group in
