@@ -110,7 +110,7 @@ class DocumentationTest(unittest.TestCase):
         for path in ("README.md", "LICENSE", "CHANGELOG.md", "operating.md", "stream.svg",
                      "examples/CMakeLists.txt", "examples/member.c",
                      "operating/alerts.yml", "operating/runbook.md", "operating/dashboard.json",
-                     "operating/demo_restored_light.png"):
+                     "operating/demo_restored_light.png", "reference/wire.proto"):
             self.assertTrue(os.path.isfile(os.path.join(self.root, path)), path)
         self.assertFalse(os.path.exists(os.path.join(self.root, "examples/BUILD.bazel")))
 

@@ -26,7 +26,7 @@ SOURCES = os.path.dirname(os.path.dirname(HERE))
 DOCUMENTS = {
     "README.md": "", "LICENSE": "", "CHANGELOG.md": "", "docs/*.md": "", "docs/*.svg": "",
     "docs/operating/*": "operating", "docs/reference/*": "reference", "examples/*": "examples",
-    "SECURITY.md": "",
+    "SECURITY.md": "", "transport/wire/wire.proto": "reference",
 }
 
 
