@@ -9,7 +9,7 @@ from pathlib import Path
 from unittest import mock
 
 from driver.member import Program
-from soak import groups, raft_faults
+from soak import groups, operator_faults, raft_faults
 from soak.clients import WRITERS
 from soak.commands import Commands, Read, recorded_as
 from soak.fields import Fields
@@ -181,6 +181,26 @@ class MovesTest(unittest.TestCase):
         storm.ending.set()
         storm.restart(member)
         self.assertEqual(member.program, earlier)
+
+
+class NeededMemberTest(unittest.TestCase):
+
+    def looks(self, *states: tuple[int, int]) -> int:
+        """Returns how many looks the wait takes. A state is what `old` and `new` have applied."""
+        applied = {"old": 50, "new": 5}
+        coming = iter(states)
+        storm = mock.Mock(cluster=mock.Mock(members=list(applied)))
+        storm.watcher.applied = applied
+        storm.watcher.raise_failure.side_effect = (
+            lambda: applied.update(zip(("old", "new"), next(coming))))
+        operator_faults.await_needed_member(storm, "new")
+        return storm.watcher.raise_failure.call_count
+
+    def test_wait_ends_with_the_next_commit(self) -> None:
+        self.assertEqual(2, self.looks((50, 6), (51, 7), (60, 60)))
+
+    def test_wait_excuses_no_outage_once_the_new_member_has_caught_up(self) -> None:
+        self.assertEqual(3, self.looks((50, 6), (50, 49), (50, 50), (51, 51)))
 
 
 class SnapshotWaitsTest(unittest.TestCase):

@@ -13,6 +13,8 @@ from soak.storm import Storm
 from waiting import Late, NotYet, Stalled, expect, until
 
 NAMES_LATE_S = (0.3, 4)
+# After this time, the watcher knows all that a killed leader has let the others apply.
+SETTLE_S = 1
 
 
 def renew_certificates(storm: Storm, _: random.Random, __: Member, seconds: float) -> None:
@@ -93,6 +95,27 @@ def _await_change(what: str, look: Callable[[], None]) -> None:
         raise Stalled("change of members", str(late)) from None
 
 
+def await_needed_member(storm: Storm, new: Member) -> None:
+    """Waits as long as nothing commits and the new member is behind.
+
+    A removed leader can die before the others know that its removal is committed. They still count
+    it, so their majority needs the new member, whose log can take long to fill over any transport.
+    """
+    watcher = storm.watcher
+
+    def most_applied() -> int:
+        return max(watcher.applied.get(each, 0) for each in storm.cluster.members)
+
+    def look() -> None:
+        watcher.raise_failure()
+        expect(most_applied() > stopped_at or watcher.applied.get(new, 0) >= stopped_at,
+               "nothing commits")
+
+    watcher.ending.wait(SETTLE_S)
+    stopped_at = most_applied()
+    _await_change(f"{new} to catch up", look)
+
+
 def replace_member(storm: Storm, rng: random.Random, seconds: float, is_required: bool) -> None:
     """Adds a member and removes another one. This can go on after the other faults."""
     if storm.ending.wait(rng.uniform(0, seconds / 2)) and not is_required:
@@ -127,4 +150,6 @@ def replace_member(storm: Storm, rng: random.Random, seconds: float, is_required
         cluster.members.remove(leaving)
         storm.ending.wait(rng.uniform(0, 3))
         leaving.kill()
+        if leaving is not new:
+            await_needed_member(storm, new)
     storm.removed.append(leaving)
