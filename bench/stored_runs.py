@@ -59,6 +59,9 @@ def _compare(table: str, raft: str, contests: tuple[str, ...], flags: str) -> Ru
 def _transport(short: bool) -> Iterator[Run]:
     yield Run("first_table", ("first",), 600, ("bench/first_table.py $PROGRAMS/first",),
               keeps_text=True)
+    repeats = 1 if short else 5
+    yield Run("headlines", ("first",), 1500, ("bench/first_table.py $PROGRAMS/first",) * repeats,
+              tables_min=repeats)
     flags = "--seconds=0.02 " + ("--turns=2 --rounds=1" if short else "--turns=10 --rounds=7")
     yield Run("commits", ("replicate",), 300, tuple(
         f"$PROGRAMS/replicate --contestants={workload} {flags} --noprogress"

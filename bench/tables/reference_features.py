@@ -74,12 +74,15 @@ def defaults(read: Read) -> str:
 
 
 def codec(read: Read) -> str:
+    def cells(name: str, groups: str) -> list[str]:
+        row = find(result.tables[0], "64", "1", groups, name)
+        # Only the rows with the same number of groups take turns, so other times do not compare.
+        times = [row["encode ns"], row["decode ns"]] if groups == "1" else ["", ""]
+        return [row["overhead"], *times]
+
     result = load(read, "codec")
-    titles = ("overhead", "encode ns", "decode ns")
-    return table(
-        ("one entry of 64 bytes", "bytes added", "ns to encode", "ns to decode"),
-        ([words, *(find(result.tables[0], "64", "1", groups, name)[title] for title in titles)]
-         for (name, groups), words in _CODECS.items())) + footer(read, result)
+    return table(("one entry of 64 bytes", "bytes added", "ns to encode", "ns to decode"),
+                 ([words, *cells(*key)] for key, words in _CODECS.items())) + footer(read, result)
 
 
 def card(read: Read) -> str:

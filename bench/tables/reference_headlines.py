@@ -1,15 +1,24 @@
-"""Makes the README's two tables about performance from stored results.
+"""Makes the README's sentences about performance from stored results.
 
 tests/tidy/references_test.py compares the sentences around them with the same results.
 """
 
 import os
+import statistics
 
-from reference_rafts import LINKS, RAFTS, Gain, gain
-from stored_results import FIRST, Read, caveat, first_cell, load, systems, table, whole
+from reference_rafts import RAFTS, Gain, gain
+from stored_results import Read, caveat, first_cell, footer, load, systems, table, whole
 
-CLIENTS = ("1 client", "64 clients")
-_VERDICTS = {"better": "faster", "worse": "slower", "not resolved": "within the noise"}
+# A figure whose runs differ by a larger factor is shown as a range.
+SPREAD_MAX = 1.25
+_TCP = "TCP with protobuf"
+# The words for each load, and the rows of tools/benchmark with a place for the link.
+_LOADS = {"One client commits": "commit in us, {}, TLS, 1 client",
+          "64 clients commit": "commits/s, {}, TLS, 64 clients",
+          "Occasional writes commit": "commit in us, {}, TLS, occasional"}
+_LINKS = ("RDMA", "gRPC")
+_CODEC = "codec: entries/s on 100 Mbit/s"
+_FORMATS = ("etcd's formats", "TCP with varints")
 
 
 def raft_gain(read: Read, name: str, workload: str, link: str) -> Gain:
@@ -20,62 +29,62 @@ def raft_gain(read: Read, name: str, workload: str, link: str) -> Gain:
     return found
 
 
-def rafts(read: Read) -> str:
-    """Returns the commit rates of three members, relative to the stock transport."""
-    def cell(found: Gain) -> str:
-        return f"{found.middle:.1f}" if found.is_resolved else f"({found.middle:.1f})"
-
-    rows = [(title, f"rates_{raft}", "") for raft, title in reversed(RAFTS.items())]
-    rows += [(f"{RAFTS[raft]}, 0.1 ms per sync", f"syncs_{raft}", "sync of 0.1 ms, ")
-             for raft in ("libraft", "nuraft")]
-    columns = [(link, clients) for link in reversed(LINKS) for clients in CLIENTS]
-    return table(
-        ("", *(f"{link}, {clients}" for link, clients in columns)),
-        ([title, *(cell(raft_gain(read, name, start + clients, link)) for link, clients in columns)]
-         for title, name, start in rows))
+def speeds(read: Read, name: str, baseline: str) -> list[float]:
+    """Returns how many times as fast as the baseline Hawser was in each run of a row."""
+    found = []
+    for rows in load(read, "headlines").tables:
+        row = next((row for row in rows
+                    if (first_cell(row), row["compared with"]) == (name, baseline)), None)
+        if not row:
+            raise ValueError(f"a run of headlines has no row {name}; run bench/rerun.py headlines")
+        ours, theirs = (float(row[title].replace(",", "")) for title in ("Hawser", "baseline"))
+        found.append(ours / theirs if "/s" in name else theirs / ours)
+    return found
 
 
-def _first(read: Read, end: str, baseline: str) -> list[str]:
-    """Returns the cells for the row of tools/benchmark whose name has this end.
-
-    They show only the ratio. On a virtual machine, the times of two runs can differ by half.
-    """
-    for row in load(read, FIRST).tables[0]:
-        _, _, _, compared_with, verdict, *_ = row.values()
-        if first_cell(row).endswith(end) and compared_with == baseline:
-            for old, new in _VERDICTS.items():
-                verdict = verdict.replace(old, new)
-            return [verdict, baseline]
-    raise ValueError(f"{FIRST} has no row {end}; run bench/rerun.py {FIRST}")
+def _figure(values: list[float]) -> str:
+    """Returns the median of the runs, or their range if they differ too much."""
+    low, high = min(values), max(values)
+    shown = [statistics.median(values)] if high <= SPREAD_MAX * low else [low, high]
+    return " to ".join(f"{value:#.2g}" if value < 10 else whole(value) for value in shown)
 
 
-def _commits(read: Read) -> list[list[str]]:
-    """Returns the rows for the commits of three members with TLS."""
-    rows = (list(row.values()) for row in load(read, FIRST).tables[0])
-    return [[name.replace(" in us", ""), *_first(read, name, baseline)]
-            for name, _, _, baseline, *_ in rows if ", TLS, " in name]
-
-
-def _fallback(read: Read) -> list[str]:
-    """Returns the cells for the median pauses and the losses of all Rafts."""
+def _fallback(read: Read) -> str:
+    """Returns the sentences about the median pauses and the losses of all Rafts."""
     rows = [load(read, f"fallback_{raft}").tables[0][0] for raft in RAFTS]
     pauses = [float(row["median pause, ms"]) for row in rows]
     span = " to ".join(dict.fromkeys(map(whole, (min(pauses), max(pauses)))))
     cuts, lost = (sum(int(row[title]) for row in rows) for title in ("cuts", "lost messages"))
-    return [f"{span} ms; {lost} messages lost in {cuts} cuts", ""]
+    return (f"When RDMA is cut, a Raft's commits pause for {span} ms. "
+            f"{cuts} cuts lost {lost or 'no'} messages.")
 
 
 def transport(read: Read) -> str:
-    """Returns the figures of RDMA, the fallback and the codec."""
-    return table(("", "Hawser", "compared with"), (
-        *_commits(read),
-        ["fallback: each Raft's median pause", *_fallback(read)],
-        ["codec: replication at 100 Mbit/s", *_first(read, "on 100 Mbit/s", "etcd's formats")],
-        ["codec: replication at 100 Mbit/s", *_first(read, "on 100 Mbit/s", "TCP with varints")]))
+    """Returns the figures of RaftNetwork, the fallback and the codec."""
+    def commits(words: str, name: str) -> str:
+        rdma, grpc = (_figure(speeds(read, name.format(link), _TCP)) for link in _LINKS)
+        return f"{words} {rdma} times as fast on RDMA as over TCP. On gRPC, the factor is {grpc}."
+
+    etcd, varints = (_figure(speeds(read, _CODEC, each)) for each in _FORMATS)
+    lines = (*(commits(*each) for each in _LOADS.items()), _fallback(read),
+             f"At 100 Mbit/s, the codec carries {etcd} times as many entries of 64 bytes as "
+             f"etcd's formats. Compared with plain varints, the factor is {varints}.")
+    return "".join(f"- {line}\n" for line in lines)
+
+
+def runs(read: Read) -> str:
+    """Returns each run of the rows that the README shows, for bench/RESULTS.md."""
+    rows = [*((name.format(link), _TCP) for name in _LOADS.values() for link in _LINKS),
+            *((_CODEC, each) for each in _FORMATS)]
+    result = load(read, "headlines")
+    return table(
+        ("baseline and row", *(f"run {i + 1}" for i in range(len(result.tables)))),
+        ([f"{baseline}: {name}", *(f"{each:.2f}" for each in speeds(read, name, baseline))]
+         for name, baseline in rows)) + footer(read, result)
 
 
 def sources(read: Read) -> list[str]:
-    """Returns the names of the stored results that the two tables show."""
+    """Returns the names of the stored results that the README's figures come from."""
     names = set()
 
     def read_noting(path: str) -> str:
@@ -83,7 +92,6 @@ def sources(read: Read) -> list[str]:
         names.add(os.path.basename(path).removesuffix(".txt"))
         return text
 
-    rafts(read_noting)
     transport(read_noting)
     return sorted(names)
 
