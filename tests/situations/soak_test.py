@@ -14,7 +14,7 @@ from soak.clients import WRITERS
 from soak.commands import Commands, Read, recorded_as
 from soak.fields import Fields
 from soak.plan import COMMAND_BYTES_MAX, ROTATION, plan_of
-from soak.progress import OUTAGE_S
+from soak.progress import OUTAGE_S, Disturbances
 from soak.rafts import RAFTS
 from soak.snapshot_waits import BEGIN, END, USELESS_OFFERS, SnapshotWaits
 from soak.storm import Storm
@@ -183,24 +183,30 @@ class MovesTest(unittest.TestCase):
         self.assertEqual(member.program, earlier)
 
 
-class NeededMemberTest(unittest.TestCase):
+class ReplacementTest(unittest.TestCase):
 
-    def looks(self, *states: tuple[int, int]) -> int:
-        """Returns how many looks the wait takes. A state is what `old` and `new` have applied."""
-        applied = {"old": 50, "new": 5}
-        coming = iter(states)
-        storm = mock.Mock(cluster=mock.Mock(members=list(applied)))
-        storm.watcher.applied = applied
-        storm.watcher.raise_failure.side_effect = (
-            lambda: applied.update(zip(("old", "new"), next(coming))))
-        operator_faults.await_needed_member(storm, "new")
-        return storm.watcher.raise_failure.call_count
+    def applied_at_removal(self, raft: str) -> int:
+        """Returns how many of 50 commands the new member has. It applies 10 during each pause."""
+        old, new = mock.Mock(), mock.Mock(hosts_file=None)
+        cluster = mock.Mock(members=[old], **{"new_member.return_value": new})
+        watcher = mock.Mock(leader=old, applied={old: 50, new: 10})
+        for member in (old, new):
+            member.host.received_bytes.return_value = 0
 
-    def test_wait_ends_with_the_next_commit(self) -> None:
-        self.assertEqual(2, self.looks((50, 6), (51, 7), (60, 60)))
+        def pause(_: float) -> None:
+            self.assertFalse(watcher.disturbances.has_fault(old), "an outage would be excused")
+            watcher.applied[new] += 10
 
-    def test_wait_excuses_no_outage_once_the_new_member_has_caught_up(self) -> None:
-        self.assertEqual(3, self.looks((50, 6), (50, 49), (50, 50), (51, 51)))
+        watcher.disturbances, watcher.ending.wait = Disturbances(), pause
+        storm = Storm(cluster, watcher, plan_of(RAFTS[raft], 0), "storm", mock.Mock(), own=None)
+        storm.watcher.faults = 0
+        storm.ending.set()
+        operator_faults.replace_member(storm, random.Random(0), 0, is_required=True)
+        self.assertEqual(1, len(storm.removed))
+        return watcher.applied[new]
+
+    def test_only_etcd_lets_the_new_member_catch_up_first(self) -> None:
+        self.assertEqual([50, 10], [self.applied_at_removal(each) for each in ("etcd", "openraft")])
 
 
 class SnapshotWaitsTest(unittest.TestCase):

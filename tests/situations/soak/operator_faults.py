@@ -1,20 +1,21 @@
 """What an operator or an orchestrator does to a running cluster."""
 
 import random
+import time
 from contextlib import contextmanager, suppress
 from typing import Callable, Iterator
 
+import waiting
 from checks import operator_view
 from driver.cluster import LONG_TIMEOUT_S
 from driver.member import Member
 from soak.plan import log_uniform
-from soak.progress import CATCH_UP_S
+from soak.progress import CATCH_UP_S, LAG_S, CatchUp, Position
 from soak.storm import Storm
+from soak.watcher import STATUS_PAUSE_S
 from waiting import Late, NotYet, Stalled, expect, until
 
 NAMES_LATE_S = (0.3, 4)
-# After this time, the watcher knows all that a killed leader has let the others apply.
-SETTLE_S = 1
 
 
 def renew_certificates(storm: Storm, _: random.Random, __: Member, seconds: float) -> None:
@@ -95,25 +96,17 @@ def _await_change(what: str, look: Callable[[], None]) -> None:
         raise Stalled("change of members", str(late)) from None
 
 
-def await_needed_member(storm: Storm, new: Member) -> None:
-    """Waits as long as nothing commits and the new member is behind.
+def _await_catch_up(storm: Storm, new: Member) -> None:
+    """Waits until a new member follows the leader. The checks for outages go on meanwhile."""
+    watcher, catch_up = storm.watcher, CatchUp(LAG_S, waiting.PATIENCE_S)
 
-    A removed leader can die before the others know that its removal is committed. They still count
-    it, so their majority needs the new member, whose log can take long to fill over any transport.
-    """
-    watcher = storm.watcher
+    def positions() -> dict[str, Position]:
+        return {str(each): Position(watcher.applied.get(each, 0), each.host.received_bytes())
+                for each in (watcher.leader, new)}
 
-    def most_applied() -> int:
-        return max(watcher.applied.get(each, 0) for each in storm.cluster.members)
-
-    def look() -> None:
+    while not catch_up.is_done(positions(), time.monotonic()):
+        watcher.ending.wait(STATUS_PAUSE_S)
         watcher.raise_failure()
-        expect(most_applied() > stopped_at or watcher.applied.get(new, 0) >= stopped_at,
-               "nothing commits")
-
-    watcher.ending.wait(SETTLE_S)
-    stopped_at = most_applied()
-    _await_change(f"{new} to catch up", look)
 
 
 def replace_member(storm: Storm, rng: random.Random, seconds: float, is_required: bool) -> None:
@@ -142,6 +135,8 @@ def replace_member(storm: Storm, rng: random.Random, seconds: float, is_required
         new.start("join", [*cluster.members, new])
         _await_change(f"{new} to join", add)
     cluster.members.append(new)
+    if storm.plan.raft.removal_needs_new_member:
+        _await_catch_up(storm, new)
     leaving = storm.victim(rng)
     storm.watcher.removal.set()
     with (storm.claimed(leaving, outlasts=True),
@@ -150,6 +145,4 @@ def replace_member(storm: Storm, rng: random.Random, seconds: float, is_required
         cluster.members.remove(leaving)
         storm.ending.wait(rng.uniform(0, 3))
         leaving.kill()
-        if leaving is not new:
-            await_needed_member(storm, new)
     storm.removed.append(leaving)
