@@ -122,6 +122,13 @@ class DocumentationTest(unittest.TestCase):
         with open(os.path.join(self.root, "README.md"), encoding="utf-8") as file:
             self.assertIn("](SECURITY.md", file.read())
 
+    def test_link_to_a_page_that_is_not_installed_leaves_its_path(self):
+        self.assertEqual("[a](../a.md#x), rates (`bench/b.md` in the source tree), b.md, c.h",
+                         install_files.with_installed_links(
+                             "[a](a.md#x), [rates](../bench/b.md#y), [b.md](../bench/b.md), "
+                             "[c.h](../c.h)",
+                             "docs/page.md", {"docs/page.md": "in/page.md", "docs/a.md": "a.md"}))
+
     def test_pictures_of_the_readme_are_at_their_paths(self):
         with open(os.path.join(self.root, "README.md"), encoding="utf-8") as file:
             paths = re.findall(r'src(?:set)?="(.*?)"', file.read())

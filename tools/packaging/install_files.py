@@ -46,8 +46,9 @@ def documents():
     """Returns {path in the source tree: path below share/doc/hawser} for files and directories."""
     found = {}
     for pattern, directory in DOCUMENTS.items():
-        if directory and os.path.isdir(os.path.join(SOURCES, os.path.dirname(pattern))):
-            found[os.path.dirname(pattern)] = directory
+        parent, names = os.path.split(pattern)
+        if names == "*" and os.path.isdir(os.path.join(SOURCES, parent)):
+            found[parent] = directory
         for source in glob.glob(os.path.join(SOURCES, pattern)):
             name = os.path.basename(source)
             if os.path.isfile(source) and name != "BUILD.bazel":
@@ -56,16 +57,25 @@ def documents():
 
 
 def with_installed_links(text, source, installed):
-    """Changes the links of a Markdown file to installed paths, and removes all other links."""
+    """Changes the links of a Markdown file to installed paths, and removes all other links.
+
+    The path of a page that is not installed stays in the text.
+    """
     here = os.path.dirname(installed[source])
 
+    def in_tree(path: str) -> str:
+        return os.path.normpath(os.path.join(os.path.dirname(source), path))
+
     def moved(path: str) -> str:
-        target = os.path.normpath(os.path.join(os.path.dirname(source), path))
+        target = in_tree(path)
         return os.path.relpath(installed[target], here or ".") if target in installed else ""
 
     def link(match):
-        path = moved(match[2])
-        return f"[{match[1]}]({path}{match[3] or ''})" if path else match[1]
+        words, target = match[1], in_tree(match[2])
+        if path := moved(match[2]):
+            return f"[{words}]({path}{match[3] or ''})"
+        is_missing_page = target.endswith(".md") and ".md" not in words
+        return f"{words} (`{target}` in the source tree)" if is_missing_page else words
     text = re.sub(r'\b(src|srcset)="([\w./-]+)"',
                   lambda match: f'{match[1]}="{moved(match[2]) or match[2]}"', text)
     return re.sub(r"\[([^][]+)\]\(([\w./-]+)(#[^)\s]*)?\)", link, text)
