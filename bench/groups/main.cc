@@ -110,6 +110,7 @@ Row MeasureElection(GroupCluster* cluster, double groups) {
 }
 
 // The capacity is the highest rate that is delivered when the offered one grows by half each time.
+// The search ends only at a clear overload, because a pause of the machine causes a small one.
 Row MeasureOverload(GroupCluster* cluster, double groups) {
   // With fewer groups, heartbeats replace each other before the event loop is at its limit.
   if (groups < 10'000) cluster->AddContext();
@@ -125,7 +126,7 @@ Row MeasureOverload(GroupCluster* cluster, double groups) {
     const GroupCounts counts = offer(rate);
     const double delivered = counts.responses / counts.seconds;
     capacity = std::max(capacity, delivered);
-    if (delivered < 0.95 * rate) break;
+    if (delivered < rate / 2) break;
   }
   const GroupCounts counts = offer(4 * capacity);
   const double delivered = counts.responses / counts.seconds;
