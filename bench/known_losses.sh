@@ -49,7 +49,7 @@ loss_openraft_clients() {
 }
 
 # Case: raft-rs with busy groups
-# A commit needs more CPU time. "bench/rerun.py --build groups_raft_rs" builds the program, and
+# A commit can need more CPU time. "bench/rerun.py --build groups_raft_rs" builds the program, and
 # prints the directories for $MEMBERS and $PROGRAMS.
 loss_raft_rs_groups() {
   LD_LIBRARY_PATH=$MEMBERS/prefix/lib "$PROGRAMS/many-groups" bench --memory --load-only \

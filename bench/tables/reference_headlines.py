@@ -6,7 +6,7 @@ tests/tidy/references_test.py compares the sentences around them with the same r
 import os
 import statistics
 
-from reference_rafts import RAFTS, Gain, gain
+from reference_rafts import RAFTS
 from stored_results import Read, caveat, first_cell, footer, load, systems, table, whole
 
 # A figure whose runs differ by a larger factor is shown as a range.
@@ -19,14 +19,8 @@ _LOADS = {"One client commits": "commit in us, {}, TLS, 1 client",
 _LINKS = ("RDMA", "gRPC")
 _CODEC = "codec: entries/s on 100 Mbit/s"
 _FORMATS = ("etcd's formats", "TCP with varints")
-
-
-def raft_gain(read: Read, name: str, workload: str, link: str) -> Gain:
-    found = gain(load(read, name).tables[0], workload, link)
-    if not found:
-        raise ValueError(f"{name} has no ratio for {workload} over {link}; "
-                         f"run bench/rerun.py {name}")
-    return found
+# The results behind the sentences about the adapters.
+_ADAPTERS = (*(f"rates_{raft}" for raft in RAFTS), "syncs_libraft", "syncs_nuraft")
 
 
 def speeds(read: Read, name: str, baseline: str) -> list[float]:
@@ -42,11 +36,16 @@ def speeds(read: Read, name: str, baseline: str) -> list[float]:
     return found
 
 
+def commit_speeds(read: Read, link: str) -> list[float]:
+    """Returns the speeds of all loads and runs on a link, relative to TCP."""
+    return [each for name in _LOADS.values() for each in speeds(read, name.format(link), _TCP)]
+
+
 def _figure(values: list[float]) -> str:
     """Returns the median of the runs, or their range if they differ too much."""
     low, high = min(values), max(values)
     shown = [statistics.median(values)] if high <= SPREAD_MAX * low else [low, high]
-    return " to ".join(f"{value:#.2g}" if value < 10 else whole(value) for value in shown)
+    return " to ".join(f"{value:#.2g}".rstrip(".") for value in shown)
 
 
 def _fallback(read: Read) -> str:
@@ -55,7 +54,7 @@ def _fallback(read: Read) -> str:
     pauses = [float(row["median pause, ms"]) for row in rows]
     span = " to ".join(dict.fromkeys(map(whole, (min(pauses), max(pauses)))))
     cuts, lost = (sum(int(row[title]) for row in rows) for title in ("cuts", "lost messages"))
-    return (f"When RDMA is cut, a Raft's commits pause for {span} ms. "
+    return (f"When RDMA is cut, the median pause of five real Rafts is {span} ms. "
             f"{cuts} cuts lost {lost or 'no'} messages.")
 
 
@@ -63,13 +62,13 @@ def transport(read: Read) -> str:
     """Returns the figures of RaftNetwork, the fallback and the codec."""
     def commits(words: str, name: str) -> str:
         rdma, grpc = (_figure(speeds(read, name.format(link), _TCP)) for link in _LINKS)
-        return f"{words} {rdma} times as fast on RDMA as over TCP. On gRPC, the factor is {grpc}."
+        return (f"- {words} {rdma} times as fast on RDMA as on TCP. "
+                f"gRPC reaches {grpc} of TCP's speed.\n")
 
     etcd, varints = (_figure(speeds(read, _CODEC, each)) for each in _FORMATS)
-    lines = (*(commits(*each) for each in _LOADS.items()), _fallback(read),
-             f"At 100 Mbit/s, the codec carries {etcd} times as many entries of 64 bytes as "
-             f"etcd's formats. Compared with plain varints, the factor is {varints}.")
-    return "".join(f"- {line}\n" for line in lines)
+    return ("".join(commits(*each) for each in _LOADS.items()) + f"\n{_fallback(read)}\n"
+            f"On a slow link, the codec carries {etcd} times as many small entries as etcd's "
+            f"formats. It carries {varints} times as many as plain varints.\n")
 
 
 def runs(read: Read) -> str:
@@ -84,7 +83,7 @@ def runs(read: Read) -> str:
 
 
 def sources(read: Read) -> list[str]:
-    """Returns the names of the stored results that the README's figures come from."""
+    """Returns the names of the stored results on which the README rests."""
     names = set()
 
     def read_noting(path: str) -> str:
@@ -93,7 +92,7 @@ def sources(read: Read) -> list[str]:
         return text
 
     transport(read_noting)
-    return sorted(names)
+    return sorted({*names, *_ADAPTERS})
 
 
 def machine(read: Read) -> str:
