@@ -8,8 +8,8 @@
 //   dead_peer   Each group sends heartbeats once in a second. The event loop's CPU time is measured
 //               before and after one peer is killed.
 //   election    The event loop pauses while each group sends a vote and an append to two followers.
-//   overload    The rate of heartbeats grows until less than 95 % get a response. That is the
-//               capacity, and four times as much is then offered.
+//   overload    The rate of heartbeats grows until less than half get a response. The highest rate
+//               of responses is the capacity, and four times as much is then offered.
 //   churn       Each group sends heartbeats ten times in a second, and all groups are replaced 20
 //               times. Until the codec reuses idle slots, which takes some seconds, the heartbeats
 //               of new groups are longer.
@@ -110,7 +110,7 @@ Row MeasureElection(GroupCluster* cluster, double groups) {
 }
 
 // The capacity is the highest rate that is delivered when the offered one grows by half each time.
-// The search ends only at a clear overload, because a pause of the machine causes a small one.
+// The search ends only at a clear overload, because a small shortfall occurs at lower rates too.
 Row MeasureOverload(GroupCluster* cluster, double groups) {
   // With fewer groups, heartbeats replace each other before the event loop is at its limit.
   if (groups < 10'000) cluster->AddContext();

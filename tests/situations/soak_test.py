@@ -187,10 +187,10 @@ class ReplacementTest(unittest.TestCase):
 
     def applied_at_removal(self, raft: str) -> int:
         """Returns how many of 50 commands the new member has. It applies 10 during each pause."""
-        old, new = mock.Mock(), mock.Mock(hosts_file=None)
-        cluster = mock.Mock(members=[old], **{"new_member.return_value": new})
-        watcher = mock.Mock(leader=old, applied={old: 50, new: 10})
-        for member in (old, new):
+        restarted, old, new = mock.Mock(), mock.Mock(), mock.Mock(hosts_file=None)
+        cluster = mock.Mock(members=[restarted, old], **{"new_member.return_value": new})
+        watcher = mock.Mock(leader=restarted, applied={restarted: 0, old: 50, new: 10})
+        for member in (restarted, old, new):
             member.host.received_bytes.return_value = 0
 
         def pause(_: float) -> None:
@@ -199,7 +199,7 @@ class ReplacementTest(unittest.TestCase):
 
         watcher.disturbances, watcher.ending.wait = Disturbances(), pause
         storm = Storm(cluster, watcher, plan_of(RAFTS[raft], 0), "storm", mock.Mock(), own=None)
-        storm.watcher.faults = 0
+        watcher.faults = 0
         storm.ending.set()
         operator_faults.replace_member(storm, random.Random(0), 0, is_required=True)
         self.assertEqual(1, len(storm.removed))

@@ -129,6 +129,11 @@ class DocumentationTest(unittest.TestCase):
                              "[c.h](../c.h)",
                              "docs/page.md", {"docs/page.md": "in/page.md", "docs/a.md": "a.md"}))
 
+    def test_link_to_a_page_of_another_package_leaves_only_its_words(self):
+        self.assertEqual("the token", install_files.with_installed_links(
+            "[the token](../operating.md)", "docs/operating/runbook.md",
+            {"docs/operating/runbook.md": "runbook.md"}))
+
     def test_pictures_of_the_readme_are_at_their_paths(self):
         with open(os.path.join(self.root, "README.md"), encoding="utf-8") as file:
             paths = re.findall(r'src(?:set)?="(.*?)"', file.read())

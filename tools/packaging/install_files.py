@@ -59,7 +59,7 @@ def documents():
 def with_installed_links(text, source, installed):
     """Changes the links of a Markdown file to installed paths, and removes all other links.
 
-    The path of a page that is not installed stays in the text.
+    The path of a page that no package installs stays in the text.
     """
     here = os.path.dirname(installed[source])
 
@@ -74,8 +74,9 @@ def with_installed_links(text, source, installed):
         words, target = match[1], in_tree(match[2])
         if path := moved(match[2]):
             return f"[{words}]({path}{match[3] or ''})"
-        is_missing_page = target.endswith(".md") and ".md" not in words
-        return f"{words} (`{target}` in the source tree)" if is_missing_page else words
+        if target.endswith(".md") and ".md" not in words and target not in documents():
+            return f"{words} (`{target}` in the source tree)"
+        return words
     text = re.sub(r'\b(src|srcset)="([\w./-]+)"',
                   lambda match: f'{match[1]}="{moved(match[2]) or match[2]}"', text)
     return re.sub(r"\[([^][]+)\]\(([\w./-]+)(#[^)\s]*)?\)", link, text)

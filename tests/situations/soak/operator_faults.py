@@ -97,12 +97,14 @@ def _await_change(what: str, look: Callable[[], None]) -> None:
 
 
 def _await_catch_up(storm: Storm, new: Member) -> None:
-    """Waits until a new member follows the leader. The checks for outages go on meanwhile."""
+    """Waits until a new member has caught up. The checks for outages go on meanwhile."""
     watcher, catch_up = storm.watcher, CatchUp(LAG_S, waiting.PATIENCE_S)
 
     def positions() -> dict[str, Position]:
+        # The last known leader can have restarted, and then has applied little.
+        first = max(storm.cluster.members, key=lambda each: watcher.applied.get(each, 0))
         return {str(each): Position(watcher.applied.get(each, 0), each.host.received_bytes())
-                for each in (watcher.leader, new)}
+                for each in (first, new)}
 
     while not catch_up.is_done(positions(), time.monotonic()):
         watcher.ending.wait(STATUS_PAUSE_S)
