@@ -9,12 +9,12 @@ from pathlib import Path
 from unittest import mock
 
 from driver.member import Program
-from soak import groups, operator_faults, raft_faults
+from soak import groups, raft_faults
 from soak.clients import WRITERS
 from soak.commands import Commands, Read, recorded_as
 from soak.fields import Fields
 from soak.plan import COMMAND_BYTES_MAX, ROTATION, plan_of
-from soak.progress import OUTAGE_S, Disturbances
+from soak.progress import OUTAGE_S
 from soak.rafts import RAFTS
 from soak.snapshot_waits import BEGIN, END, USELESS_OFFERS, SnapshotWaits
 from soak.storm import Storm
@@ -181,32 +181,6 @@ class MovesTest(unittest.TestCase):
         storm.ending.set()
         storm.restart(member)
         self.assertEqual(member.program, earlier)
-
-
-class ReplacementTest(unittest.TestCase):
-
-    def applied_at_removal(self, raft: str) -> int:
-        """Returns how many of 50 commands the new member has. It applies 10 during each pause."""
-        restarted, old, new = mock.Mock(), mock.Mock(), mock.Mock(hosts_file=None)
-        cluster = mock.Mock(members=[restarted, old], **{"new_member.return_value": new})
-        watcher = mock.Mock(leader=restarted, applied={restarted: 0, old: 50, new: 10})
-        for member in (restarted, old, new):
-            member.host.received_bytes.return_value = 0
-
-        def pause(_: float) -> None:
-            self.assertFalse(watcher.disturbances.has_fault(old), "an outage would be excused")
-            watcher.applied[new] += 10
-
-        watcher.disturbances, watcher.ending.wait = Disturbances(), pause
-        storm = Storm(cluster, watcher, plan_of(RAFTS[raft], 0), "storm", mock.Mock(), own=None)
-        watcher.faults = 0
-        storm.ending.set()
-        operator_faults.replace_member(storm, random.Random(0), 0, is_required=True)
-        self.assertEqual(1, len(storm.removed))
-        return watcher.applied[new]
-
-    def test_only_etcd_lets_the_new_member_catch_up_first(self) -> None:
-        self.assertEqual([50, 10], [self.applied_at_removal(each) for each in ("etcd", "openraft")])
 
 
 class SnapshotWaitsTest(unittest.TestCase):

@@ -1,18 +1,15 @@
 """What an operator or an orchestrator does to a running cluster."""
 
 import random
-import time
 from contextlib import contextmanager, suppress
 from typing import Callable, Iterator
 
-import waiting
 from checks import operator_view
 from driver.cluster import LONG_TIMEOUT_S
 from driver.member import Member
 from soak.plan import log_uniform
-from soak.progress import CATCH_UP_S, LAG_S, CatchUp, Position
+from soak.progress import CATCH_UP_S
 from soak.storm import Storm
-from soak.watcher import STATUS_PAUSE_S
 from waiting import Late, NotYet, Stalled, expect, until
 
 NAMES_LATE_S = (0.3, 4)
@@ -96,21 +93,6 @@ def _await_change(what: str, look: Callable[[], None]) -> None:
         raise Stalled("change of members", str(late)) from None
 
 
-def _await_catch_up(storm: Storm, new: Member) -> None:
-    """Waits until a new member has caught up. The checks for outages go on meanwhile."""
-    watcher, catch_up = storm.watcher, CatchUp(LAG_S, waiting.PATIENCE_S)
-
-    def positions() -> dict[str, Position]:
-        # The last known leader can have restarted, and then has applied little.
-        first = max(storm.cluster.members, key=lambda each: watcher.applied.get(each, 0))
-        return {str(each): Position(watcher.applied.get(each, 0), each.host.received_bytes())
-                for each in (first, new)}
-
-    while not catch_up.is_done(positions(), time.monotonic()):
-        watcher.ending.wait(STATUS_PAUSE_S)
-        watcher.raise_failure()
-
-
 def replace_member(storm: Storm, rng: random.Random, seconds: float, is_required: bool) -> None:
     """Adds a member and removes another one. This can go on after the other faults."""
     if storm.ending.wait(rng.uniform(0, seconds / 2)) and not is_required:
@@ -137,8 +119,6 @@ def replace_member(storm: Storm, rng: random.Random, seconds: float, is_required
         new.start("join", [*cluster.members, new])
         _await_change(f"{new} to join", add)
     cluster.members.append(new)
-    if storm.plan.raft.removal_needs_new_member:
-        _await_catch_up(storm, new)
     leaving = storm.victim(rng)
     storm.watcher.removal.set()
     with (storm.claimed(leaving, outlasts=True),

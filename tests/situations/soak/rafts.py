@@ -14,8 +14,8 @@ follows:
   through the conflicting entries of its followers takes too long.
 - etcd: the soak accepts the panic of a member with a failing disk that cannot write its own
   snapshot. It treats a new leader's slow start like any other stall.
-- etcd: a new member catches up before another one is removed, because the majority needs it if
-  the removed leader dies before the others know that the removal is committed.
+- etcd: the soak reports an outage if a removed leader dies before the others know of its removal,
+  and the new member, which their majority then needs, is far behind.
 - etcd: clusters that migrate run etcd 3.7, which the soak downloads as a Go module, because a
   former leader of 3.4 can stay behind over the stock transport. The others run Debian's etcd.
 - hashicorp/raft 1.7.3: members without Hawser set MaxRPCsInFlight to 128, so that the stock
@@ -61,8 +61,6 @@ class Raft:
     needs_disk_guard: bool = False
     # True if a leader commits only when a majority has its last entry, as in libraft 0.15.
     needs_pauses: bool = False
-    # True if the others can still count a removed leader as a voter after its death.
-    removal_needs_new_member: bool = False
     # True for the Raft of these tests, which has neither a stock transport nor a member in the last
     # release. It gets the checks of shards.py.
     has_shards: bool = False
@@ -75,8 +73,7 @@ RAFTS = {raft.name: raft for raft in (
          own_crash=("snapshot doesn't contais lastLogIndex: 1",
                     "a new leader gives up if a follower that was receiving a snapshot has a "
                     "longer log than the leader's own snapshot (create_sync_snapshot_req)")),
-    Raft("etcd", stores_commands=True, shares_port=True, has_own_port=False, has_storage=True,
-         removal_needs_new_member=True),
+    Raft("etcd", stores_commands=True, shares_port=True, has_own_port=False, has_storage=True),
     Raft("libraft", bytes_min=8, bytes_step=8, merge_runs=("true", "false"),
          election_ms=(400, 1000), stock_resolves_names=False, has_storage=True,
          needs_disk_guard=True, needs_pauses=True),
