@@ -16,6 +16,8 @@ follows:
   snapshot. It treats a new leader's slow start like any other stall.
 - etcd: the soak reports an outage if a removed leader dies before the others know of its removal,
   and the new member, which their majority then needs, is far behind.
+- etcd 3.4 on a slow or lossy path: the soak reports a lag if the search through the conflicting
+  entries of a former leader takes too long.
 - etcd: clusters that migrate run etcd 3.7, which the soak downloads as a Go module, because a
   former leader of 3.4 can stay behind over the stock transport. The others run Debian's etcd.
 - hashicorp/raft 1.7.3: members without Hawser set MaxRPCsInFlight to 128, so that the stock
