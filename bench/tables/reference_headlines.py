@@ -68,7 +68,7 @@ def transport(read: Read) -> str:
     etcd, varints = (_figure(speeds(read, _CODEC, each)) for each in _FORMATS)
     return ("".join(commits(*each) for each in _LOADS.items()) + f"\n{_fallback(read)}\n"
             "The codec was measured with entries of 64 bytes at 100 Mbit/s. "
-            f"It carries {etcd} times as many as etcd's formats. "
+            f"It carries {etcd} times as many entries as etcd's formats. "
             f"It carries {varints} times as many as plain varints.\n")
 
 
