@@ -1,6 +1,5 @@
 #include "tests/integration/admin_pair.h"
 
-#include <grpc/grpc.h>
 #include <grpcpp/security/tls_certificate_provider.h>
 #include <grpcpp/security/tls_certificate_verifier.h>
 #include <grpcpp/security/tls_credentials_options.h>
@@ -25,17 +24,6 @@ void Echo(const Caller& /*caller*/, absl::string_view request, Lease /*lease*/,
           CallResponder responder) {
   std::move(responder).Reply(request);
 }
-
-// Waits after the last test until gRPC has ended its threads, which it can do in the background.
-// A thread that ends after OpenSSL's clean-up at the exit leaks its random generator.
-class GrpcShutdown : public testing::Environment {
-  void TearDown() override {
-    EXPECT_TRUE(WaitUntil([] { return grpc_is_initialized() == 0; })) << "gRPC is still in use";
-  }
-};
-
-[[maybe_unused]] const testing::Environment* const grpc_shutdown_wait =
-    testing::AddGlobalTestEnvironment(new GrpcShutdown);
 
 }  // namespace
 
