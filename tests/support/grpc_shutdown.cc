@@ -2,6 +2,7 @@
 //
 // That shutdown can run in the background, and joins gRPC's executor threads. A thread that has
 // drawn random bytes from OpenSSL leaks its generator if it ends after OpenSSL's exit handler.
+// LeakSanitizer reports that, so each test that uses gRPC's library with TLS must link this file.
 
 #include <grpc/grpc.h>
 #include <gtest/gtest.h>
