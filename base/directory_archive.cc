@@ -13,6 +13,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "base/file_times.h"
 #include "base/little_endian.h"
 
 namespace hawser {
@@ -37,6 +38,13 @@ uint64_t BytesOfFile(const struct stat& state) {
   return S_ISREG(state.st_mode) ? static_cast<uint64_t>(state.st_size) : 0;
 }
 
+// RocksDB, LevelDB and Pebble create this file when they open a directory, and no checkpoint has
+// it. Its lock must not be tested: closing the descriptor would release the database's own lock.
+bool IsLockOfDatabase(const DirectoryEntry& entry) {
+  return S_ISREG(entry.state.st_mode) && entry.state.st_size == 0 &&
+         (entry.name == "LOCK" || absl::EndsWith(entry.name, "/LOCK"));
+}
+
 // Returns true if `name` is that of an entry directly in a directory.
 bool IsPlainName(absl::string_view name) {
   return !name.empty() && name != "." && name != ".." &&
@@ -44,11 +52,6 @@ bool IsPlainName(absl::string_view name) {
 }
 
 }  // namespace
-
-bool IsSameContent(const struct stat& a, const struct stat& b) {
-  return a.st_dev == b.st_dev && a.st_ino == b.st_ino && a.st_size == b.st_size &&
-         a.st_mtim.tv_sec == b.st_mtim.tv_sec && a.st_mtim.tv_nsec == b.st_mtim.tv_nsec;
-}
 
 bool WriteAhead(int fd, absl::string_view bytes) {
   while (!bytes.empty()) {
@@ -80,10 +83,6 @@ void RemoveTree(const std::string& path) {
 
 // --- ArchiveReader ---
 
-ArchiveReader::ArchiveReader(std::string path) : path_(std::move(path)) {
-  if (stat(path_.c_str(), &named_) != 0) named_ = {};
-}
-
 ArchiveReader::~ArchiveReader() {
   if (file_ >= 0) close(file_);
 }
@@ -110,40 +109,26 @@ absl::StatusOr<size_t> ArchiveReader::Read(char* out, size_t size) {
   return count;
 }
 
-absl::StatusOr<std::vector<ArchiveReader::Item>> ArchiveReader::List() const {
-  namespace fs = std::filesystem;
-  std::vector<Item> items;
-  std::error_code error;
-  const fs::recursive_directory_iterator end;
-  for (fs::recursive_directory_iterator each(path_, error); !error && each != end;
-       each.increment(error)) {
-    const std::string& path = each->path().native();
-    Item& item = items.emplace_back();
-    item.name = each->path().lexically_relative(path_);
-    if (lstat(path.c_str(), &item.state) != 0) {
-      const int number = errno;
-      return absl::ErrnoToStatus(number, absl::StrCat("cannot stat ", path));
-    }
-    if (!S_ISREG(item.state.st_mode) && !S_ISDIR(item.state.st_mode)) {
-      return absl::InvalidArgumentError(
-          absl::StrCat(path, " is neither a regular file nor a directory"));
-    }
-  }
-  if (error) return absl::ErrnoToStatus(error.value(), absl::StrCat("cannot list ", path_));
-  // Paths compare by their components, so the entries of a directory follow it directly.
-  std::sort(items.begin(), items.end(),
-            [](const Item& a, const Item& b) { return fs::path(a.name) < fs::path(b.name); });
-  return items;
-}
-
 absl::Status ArchiveReader::Begin() {
-  absl::StatusOr<std::vector<Item>> items = List();
+  absl::StatusOr<std::vector<DirectoryEntry>> items = stamp_->List();
   if (!items.ok()) return items.status();
   items_ = *std::move(items);
-  total_bytes_ = kArchiveHeadBytes;
-  for (const Item& item : items_) {
-    total_bytes_ += kArchiveHeadBytes + item.name.size() + BytesOfFile(item.state);
+  // Paths compare by their components, so the entries of a directory follow it directly.
+  std::sort(items_.begin(), items_.end(), [](const DirectoryEntry& a, const DirectoryEntry& b) {
+    return std::filesystem::path(a.name) < std::filesystem::path(b.name);
+  });
+  uint64_t bytes = kArchiveHeadBytes;
+  for (const DirectoryEntry& item : items_) {
+    if (IsLockOfDatabase(item)) {
+      return absl::FailedPreconditionError(absl::StrCat(
+          stamp_->path(), " has the file ", absl::CEscape(item.name),
+          ", so it was opened as a database and can have a later state than the snapshot; send a "
+          "checkpoint that nothing has opened, or a copy of the closed database without that "
+          "file"));
+    }
+    bytes += kArchiveHeadBytes + item.name.size() + BytesOfFile(item.state);
   }
+  total_bytes_ = bytes;
   return absl::OkStatus();
 }
 
@@ -151,52 +136,33 @@ absl::Status ArchiveReader::Advance() {
   if (file_ >= 0) close(std::exchange(file_, -1));
   if (next_++ == items_.size()) {
     head_ = RecordHead(kEndRecord, "", 0);
-    return CheckUnchanged();
+    return stamp_->List().status();
   }
-  const Item& item = items_[next_ - 1];
+  const DirectoryEntry& item = items_[next_ - 1];
   left_ = BytesOfFile(item.state);
   head_ =
       RecordHead(S_ISREG(item.state.st_mode) ? kFileRecord : kDirectoryRecord, item.name, left_);
   if (left_ == 0) return absl::OkStatus();
-  const std::string path = absl::StrCat(path_, "/", item.name);
+  const std::string path = absl::StrCat(stamp_->path(), "/", item.name);
   file_ = TEMP_FAILURE_RETRY(open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK));
   struct stat opened = {};
   if (file_ < 0 || fstat(file_, &opened) != 0) {
     const int error = errno;
     return absl::ErrnoToStatus(error, absl::StrCat("cannot open ", path));
   }
-  return IsSameContent(item.state, opened) ? absl::OkStatus() : Changed();
+  return IsSameContent(item.state, opened) ? absl::OkStatus() : stamp_->Changed();
 }
 
 absl::StatusOr<size_t> ArchiveReader::ReadFromFile(char* out, size_t size) {
   const ssize_t count = TEMP_FAILURE_RETRY(read(file_, out, std::min<uint64_t>(size, left_)));
-  if (count == 0) return Changed();
+  if (count == 0) return stamp_->Changed();
   if (count < 0) {
     const int error = errno;
-    return absl::ErrnoToStatus(error,
-                               absl::StrCat("cannot read ", path_, "/", items_[next_ - 1].name));
+    return absl::ErrnoToStatus(
+        error, absl::StrCat("cannot read ", stamp_->path(), "/", items_[next_ - 1].name));
   }
   left_ -= static_cast<uint64_t>(count);
   return static_cast<size_t>(count);
-}
-
-absl::Status ArchiveReader::CheckUnchanged() const {
-  const absl::StatusOr<std::vector<Item>> items = List();
-  if (!items.ok()) return items.status();
-  const auto is_same = [](const Item& a, const Item& b) {
-    return a.name == b.name && IsSameContent(a.state, b.state);
-  };
-  // The directory's own time shows a removal that has begun before the first listing.
-  struct stat now = {};
-  const bool unchanged =
-      stat(path_.c_str(), &now) == 0 && IsSameContent(named_, now) &&
-      std::equal(items->begin(), items->end(), items_.begin(), items_.end(), is_same);
-  return unchanged ? absl::OkStatus() : Changed();
-}
-
-absl::Status ArchiveReader::Changed() const {
-  return absl::DataLossError(absl::StrCat(
-      path_, " was changed while it was sent; write each snapshot to a directory of its own"));
 }
 
 // --- ArchiveWriter ---

@@ -3,55 +3,45 @@
 
 // Turns a directory into bytes, and back. docs/reference/wire_format.md has the format.
 
-#include <sys/stat.h>
-
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
+#include "base/directory_stamp.h"
 
 namespace hawser {
-
-// Returns true if two results of stat show the same file, which was not written in between.
-bool IsSameContent(const struct stat& a, const struct stat& b);
 
 // Reads the files and directories below a directory. Equal trees give equal bytes.
 //
 // Not thread-safe. Read and the destructor can block.
 class ArchiveReader {
  public:
-  explicit ArchiveReader(std::string path);
+  explicit ArchiveReader(std::shared_ptr<DirectoryStamp> stamp) : stamp_(std::move(stamp)) {}
   ~ArchiveReader();
   ArchiveReader(const ArchiveReader&) = delete;
   ArchiveReader& operator=(const ArchiveReader&) = delete;
 
   // Fills `out` except at the end, and returns the number of bytes. Fails if the tree has anything
-  // but regular files and directories, or changes between the first call and the end.
+  // but regular files and directories, has been opened as a database, or differs from its stamp
+  // before the end.
   absl::StatusOr<size_t> Read(char* out, size_t size);
   // Returns the size of the archive after the first Read.
   uint64_t total_bytes() const { return total_bytes_; }
 
  private:
-  struct Item {
-    std::string name;  // Relative to `path_`.
-    struct stat state;
-  };
-
-  absl::StatusOr<std::vector<Item>> List() const;
   absl::Status Begin();
   // Prepares the next record, or the end.
   absl::Status Advance();
   absl::StatusOr<size_t> ReadFromFile(char* out, size_t size);
-  absl::Status CheckUnchanged() const;
-  absl::Status Changed() const;
 
-  const std::string path_;
-  struct stat named_ = {};  // When the reader was created.
-  std::vector<Item> items_;
+  const std::shared_ptr<DirectoryStamp> stamp_;
+  std::vector<DirectoryEntry> items_;
   uint64_t total_bytes_ = 0;
   size_t next_ = 0;    // The position of the next record in `items_`. The end follows them.
   std::string head_;   // What is left of the head of the current record.

@@ -7,6 +7,7 @@
 #include "absl/status/statusor.h"
 #include "base/detached_thread.h"
 #include "base/directory_archive.h"
+#include "base/directory_stamp.h"
 #include "base/released_by_call.h"
 #include "transport/content_io.h"
 #include "transport/memory/content_share.h"
@@ -17,8 +18,8 @@ namespace {
 
 class DirectoryReader final : public ContentReader {
  public:
-  DirectoryReader(std::string path, CallExecutor executor)
-      : archive_(std::make_unique<ArchiveReader>(std::move(path))),
+  DirectoryReader(std::shared_ptr<DirectoryStamp> stamp, CallExecutor executor)
+      : archive_(std::make_unique<ArchiveReader>(std::move(stamp))),
         executor_(executor ? std::move(executor) : CallExecutor(DetachedThread())) {}
   // Closes the file on the executor, because that can take as long as reading.
   ~DirectoryReader() override {
@@ -56,7 +57,10 @@ class DirectoryReader final : public ContentReader {
 }  // namespace
 
 std::unique_ptr<ContentReader> ReadDirectory(std::string path, CallExecutor executor) {
-  return std::make_unique<DirectoryReader>(std::move(path), std::move(executor));
+  auto stamp = std::make_shared<DirectoryStamp>(std::move(path));
+  // This thread ends with its work, so that a transfer that waits has none.
+  if (stamp->is_large()) (executor ? executor : DetachedThread())([stamp] { stamp->Complete(); });
+  return std::make_unique<DirectoryReader>(std::move(stamp), std::move(executor));
 }
 
 }  // namespace hawser

@@ -22,7 +22,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
 #include "base/detached_thread.h"
-#include "base/directory_archive.h"
+#include "base/file_times.h"
 #include "base/released_by_call.h"
 #include "transport/content_io.h"
 #include "transport/memory/content_share.h"
@@ -47,6 +47,7 @@ class InputReader final : public ContentReader {
       : executor_(executor ? std::move(executor) : CallExecutor(own_thread_)),
         path_(std::move(path)) {
     if (stat(path_.c_str(), &named_) != 0) named_ = {};
+    if (IsJustWritten(named_)) SeparateFileTimes();
   }
   // Owns `fd`. If `bytes` is set, the content must have this size. `confirm` can be null.
   InputReader(int fd, std::optional<uint64_t> bytes, ConfirmEnd confirm, CallExecutor executor)
@@ -140,7 +141,7 @@ class InputReader final : public ContentReader {
     if (fd_ < 0 && !path_.empty()) return Error("open");
     if (fstat(fd_, &before_) != 0) return Error("fstat");
     is_file_ = S_ISREG(before_.st_mode);
-    if (S_ISREG(named_.st_mode) && !IsSameContent(named_, before_)) {
+    if ((is_file_ || S_ISREG(named_.st_mode)) && !IsSameContent(named_, before_)) {
       return absl::DataLossError(absl::StrCat(Name(), " was changed while its transfer waited"));
     }
     if (!bytes_.has_value() && !confirm_ && (!is_file_ || offset_ != 0)) {

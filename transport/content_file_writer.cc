@@ -6,9 +6,9 @@
 #include <string>
 #include <utility>
 
-#include "absl/cleanup/cleanup.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "base/called_once.h"
 #include "base/check.h"
 #include "base/detached_thread.h"
 #include "base/directory_archive.h"
@@ -22,9 +22,9 @@
 namespace hawser {
 namespace {
 
-// Returns a replacement for `done` that removes the file at `path` if the application refuses it.
+// Returns a replacement for `done` that removes the file at `path` unless the application takes it.
 ContentWriter::Done RemoveIfRefused(std::string path, ContentWriter::Done done) {
-  return [path = std::move(path), done = std::move(done)](absl::Status status) mutable {
+  auto respond = [path = std::move(path), done = std::move(done)](absl::Status status) mutable {
     if (status.ok()) return std::exchange(done, nullptr)(std::move(status));
     // Removing a large file is slow, and the application's executor may have gone.
     DetachedThread()([path, done = std::exchange(done, nullptr), status]() mutable {
@@ -32,6 +32,8 @@ ContentWriter::Done RemoveIfRefused(std::string path, ContentWriter::Done done) 
       std::move(done)(std::move(status));
     });
   };
+  return CalledOnce<absl::Status>(
+      std::move(respond), absl::InternalError("the application has dropped the function `done`"));
 }
 
 // What a FileWriter has received, and the file to which it belongs.
@@ -177,11 +179,9 @@ class FileWriter final : public ContentWriter {
 
  private:
   void StartStoring() {
-    auto dropped = absl::MakeCleanup([file = file_] { file->OnStoreDropped(); });
-    executor_(ReleasedByCall([file = file_, dropped = std::move(dropped)]() mutable {
-      std::move(dropped).Cancel();
-      file->Store();
-    }));
+    auto store = CalledOnce<bool>(
+        [file = file_](bool runs) { runs ? file->Store() : file->OnStoreDropped(); }, false);
+    executor_(ReleasedByCall([store = std::move(store)]() mutable { std::move(store)(true); }));
   }
 
   std::shared_ptr<ReceivedFile> file_;

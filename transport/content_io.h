@@ -46,7 +46,8 @@ std::unique_ptr<ContentWriter> WriteMemory(size_t bytes_max, ContentFinished fin
 
 // Returns a reader of the regular file that is at `path` now. Apart from one stat, all work is done
 // on `executor`. If that is empty, the reader has a thread of its own, so that a disk that hangs
-// holds up nothing else.
+// holds up nothing else. Before Linux 6.13, this function waits for the kernel's next tick if the
+// file was written in the present one, because a further write would not change the file's time.
 //
 // The file must not change during the transfer: the transfer fails if its size or its time of
 // modification changes. To store new content at the same path, write another file and rename it.
@@ -78,7 +79,8 @@ std::unique_ptr<ContentReader> ReadUntilConfirmed(int fd, ConfirmEnd confirm);
 //
 // When the content is complete, the file and its name are synchronized with the disk, and `stored`
 // gets its path. To install the file, rename it and synchronize its directory. To refuse it, pass
-// an error to `done`, which removes the file. In all other cases, the file is the application's.
+// an error to `done`. That removes what is still at the path, and so does destroying `done` without
+// a call. After OkStatus, the file is the application's.
 // The callbacks of several writers can overlap, and run in any order. `stored` can run after the
 // transport has stopped, so what it uses must exist until that function is destroyed.
 //
@@ -89,7 +91,12 @@ std::unique_ptr<ContentWriter> WriteNewFile(std::string directory, CallExecutor 
 
 // Like ReadFile, for a directory such as a checkpoint of RocksDB, with all files and directories
 // below it. Their names and bytes are sent, but no owners, modes or times. The transfer fails if
-// the tree has anything else, such as a symbolic link, or if it changes.
+// the tree has anything else, such as a symbolic link, or if it changes after this call. A hard
+// link that is added or removed elsewhere is no change. This function looks at up to 256 entries,
+// and leaves the others to `executor`. Before Linux 6.13, it then also waits for the next tick.
+//
+// The transfer also fails if the tree has an empty file named LOCK. A database creates that file
+// when it opens a directory, whose state can then be later than the snapshot's index.
 std::unique_ptr<ContentReader> ReadDirectory(std::string path, CallExecutor executor);
 
 // Like WriteNewFile, for the content of ReadDirectory: `stored` gets the path of a new directory in

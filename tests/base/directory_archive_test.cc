@@ -7,10 +7,12 @@
 
 #include <filesystem>
 #include <functional>
+#include <memory>
 #include <set>
 #include <string>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "base/little_endian.h"
 #include "tests/support/test_directory.h"
 
@@ -30,7 +32,7 @@ class DirectoryArchiveTest : public ::testing::Test {
   // Calls `between` after the first read.
   absl::StatusOr<std::string> Archive(
       const std::string& name, const std::function<void()>& between = [] {}) {
-    ArchiveReader reader(root_.Path(name));
+    ArchiveReader reader(std::make_shared<DirectoryStamp>(root_.Path(name)));
     std::string bytes;
     for (char part[100];;) {
       const absl::StatusOr<size_t> count = reader.Read(part, sizeof(part));
@@ -99,6 +101,16 @@ TEST_F(DirectoryArchiveTest, OnlyFilesAndDirectoriesAreRead) {
   EXPECT_FALSE(Archive("from/a.sst").ok());
   std::filesystem::create_symlink(root_.Path("from/a.sst"), root_.Path("from/a/link"));
   EXPECT_TRUE(absl::IsInvalidArgument(Archive("from").status()));
+}
+
+TEST_F(DirectoryArchiveTest, DirectoryThatADatabaseHasOpenedIsRefused) {
+  root_.Write("from/LOCK", "the value of a key");
+  root_.Write("from/BLOCK", "");
+  EXPECT_TRUE(Archive("from").ok());
+  root_.Write("from/a/LOCK", "");
+  for (const char* const name : {"from", "from/a"}) {
+    EXPECT_TRUE(absl::StrContains(Archive(name).status().message(), "send a checkpoint")) << name;
+  }
 }
 
 TEST_F(DirectoryArchiveTest, NoNameLeavesTheDirectory) {

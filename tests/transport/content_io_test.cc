@@ -374,6 +374,39 @@ TEST(WriteNewFileTest, RefusedContentIsRemovedAndChangesNoOtherFile) {
   EXPECT_EQ(directory.Read("snapshot"), "current");
 }
 
+TEST(WriteNewFileTest, DroppedDoneRemovesTheFileUnlessItWasRenamed) {
+  const TestDirectory directory;
+  for (const bool renames : {true, false}) {
+    const std::unique_ptr<ContentWriter> writer = WriteNewFile(
+        directory.Path(""), &RunNow, [&](const std::string& path, ContentWriter::Done) {
+          if (renames) std::filesystem::rename(path, directory.Path("snapshot"));
+        });
+    ASSERT_TRUE(Write(writer.get(), "state").ok());
+    EXPECT_THAT(std::string(StartFinish(writer.get()).get().message()), HasSubstr("dropped"));
+    EXPECT_THAT(directory.Names(), ElementsAre("snapshot"));
+  }
+}
+
+TEST(ReadPathTest, FileOrDirectoryThatAppearsAfterTheCallIsAnError) {
+  const TestDirectory directory;
+  std::unique_ptr<ContentReader> file = ReadFile(directory.Path("file"), &RunNow);
+  std::unique_ptr<ContentReader> tree = ReadDirectory(directory.Path("tree"), &RunNow);
+  directory.Write("file", "a later state");
+  std::filesystem::create_directory(directory.Path("tree"));
+  EXPECT_FALSE(ReadAll(std::move(file)).ok());
+  EXPECT_FALSE(ReadAll(std::move(tree)).ok());
+}
+
+TEST(ReadPathTest, WriteWithAnOldTimeInALargeTreeThatWaitsIsAnError) {
+  const TestDirectory directory;
+  for (int i = 0; i < 300; ++i) directory.Write(std::to_string(i), "state 7");
+  std::unique_ptr<ContentReader> tree = ReadDirectory(directory.Path(""), &RunNow);
+  const auto time = std::filesystem::last_write_time(directory.Path("5"));
+  directory.Write("5", "state 9");
+  std::filesystem::last_write_time(directory.Path("5"), time - std::chrono::hours(1));
+  EXPECT_TRUE(absl::IsDataLoss(ReadAll(std::move(tree)).status()));
+}
+
 TEST(WriteNewFileTest, FileThatIsBeingInstalledHoldsUpNoOtherWriter) {
   const TestDirectory directory;
   std::vector<std::pair<std::filesystem::path, ContentWriter::Done>> installing;

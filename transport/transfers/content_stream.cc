@@ -1,6 +1,7 @@
 #include "transport/transfers/content_stream.h"
 
 #include "absl/strings/str_cat.h"
+#include "base/called_once.h"
 #include "base/log.h"
 #include "transport/memory/checked_hold.h"
 #include "transport/memory/held_copy.h"

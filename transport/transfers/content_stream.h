@@ -69,25 +69,6 @@ class LoopRelay : public std::enable_shared_from_this<LoopRelay> {
   LoopThread* loop_ ABSL_GUARDED_BY(mu_);  // Null after Detach.
 };
 
-// Returns a function that passes its argument to `function`. If it is destroyed without a call, it
-// passes `dropped`.
-template <typename T, typename Function>
-absl::AnyInvocable<void(T) &&> CalledOnce(Function function, T dropped) {
-  struct Call {
-    ~Call() {
-      if (!called) function(std::move(dropped));
-    }
-    Function function;
-    T dropped;
-    bool called = false;
-  };
-  auto call = std::unique_ptr<Call>(new Call{std::move(function), std::move(dropped)});
-  return [call = std::move(call)](T argument) mutable {
-    call->called = true;
-    call->function(std::move(argument));
-  };
-}
-
 // The number of bytes that may be sent and not accepted, except on long paths. Also limits how far
 // a reader is ahead.
 inline constexpr uint64_t kContentWindowBytes = 4 * 1024 * 1024;
