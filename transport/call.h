@@ -66,7 +66,7 @@ struct CallResult {
 };
 
 // Called exactly once for each call, even if the call was not sent. Runs on the thread of the event
-// loop, except after Transport::Stop.
+// loop, except after Transport::Stop or Transport::SetExecutor.
 using CallDone = absl::AnyInvocable<void(CallResult) &&>;
 
 // Identifies a call of this transport, for Cancel. 0 is never used.
@@ -126,9 +126,9 @@ using EndpointHandler = std::function<void(const Caller& caller, absl::string_vi
 using CallExecutor = std::function<void(absl::AnyInvocable<void() &&> work)>;
 
 struct EndpointOptions {
-  // Where the handler runs. If empty, it runs on the thread of the event loop. There, a handler
-  // that takes over 1 ms delays all streams; such calls are counted (EndpointStatus::slow) and
-  // logged.
+  // Where the handler runs. If empty, it runs on the executor of Transport::SetExecutor, or else on
+  // the thread of the event loop. There, a handler that takes over 1 ms delays all streams; such
+  // calls are counted (EndpointStatus::slow) and logged.
   CallExecutor executor;
   // The nodes that can call the endpoint. If empty, all peers can. With TLS, every node has proven
   // its id.

@@ -93,10 +93,10 @@ struct ContentTimeouts {
   absl::Duration finish = absl::InfiniteDuration();
 };
 
-// Handles the calls with content to one endpoint, on the thread of the event loop. Returns a writer
-// for the content of the caller, and a reader for the content that the caller receives. An error
-// ends the call: InvalidArgument with kRequestError, PermissionDenied with kPermissionDenied, all
-// others with kServerError.
+// Handles the calls with content to one endpoint, where EndpointOptions::executor says. Returns a
+// writer for the content of the caller, and a reader for the content that the caller receives. An
+// error ends the call: InvalidArgument with kRequestError, PermissionDenied with kPermissionDenied,
+// all others with kServerError.
 using ContentHandler =
     std::function<absl::StatusOr<CallContent>(const Caller& caller, absl::string_view request)>;
 

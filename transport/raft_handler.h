@@ -126,8 +126,8 @@ class RaftHandler {
   virtual void OnCampaign(GroupId group, uint64_t term) {}
 
   // Reports that `from` continues an incomplete snapshot, usually after a change of the leader. The
-  // rest of the content goes to the writer that OnSnapshot has returned. `message` replaces the
-  // MsgSnap of that call, from which it differs only in `from` and `term`.
+  // rest of the content goes to the latest writer that OnSnapshot has returned for this `group` and
+  // message.to. Take only `from` and `term` of `message`: its other fields are those of that call.
   virtual void OnSnapshotResumed(NodeId from, GroupId group, const MessageView& message) {}
 
   // Reports that there is evidence against the leader that Transport::ReportLeader has named, in a

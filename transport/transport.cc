@@ -21,6 +21,7 @@
 #include "base/one_thread.h"
 #include "base/read_file.h"
 #include "codec/payload_compressor.h"
+#include "transport/calls/deferred_callbacks.h"
 #include "transport/link/address.h"
 #include "transport/link/grpc/grpc_provider.h"
 #include "transport/link/poller.h"
@@ -235,7 +236,25 @@ struct Transport::Impl {
     Log(LogLevel::kWarning, text);
   }
 
+  // Returns a callback or a writer that uses the executor of SetExecutor, if there is one.
+  template <typename Callback>
+  Callback Defer(Callback callback) const {
+    return deferred == nullptr ? std::move(callback) : deferred->Defer(std::move(callback));
+  }
+
+  absl::Status RegisterEndpoint(absl::string_view endpoint, Endpoints::Handler handler,
+                                EndpointOptions own) {
+    if (deferred != nullptr && !own.executor) own.executor = deferred->ForHandlers();
+    return node.RegisterEndpoint(endpoint, std::move(handler), std::move(own));
+  }
+
+  void Stop(int64_t deadline_ns) {
+    node.Stop(deadline_ns);
+    if (deferred != nullptr) deferred->Stop();
+  }
+
   const Options options;
+  std::shared_ptr<DeferredCallbacks> deferred;  // Null without SetExecutor.
   PayloadPool payload_pool;
   absl::once_flag payload_pool_once;   // For the registration of its memory.
   absl::once_flag copied_memory_once;  // For the warning of RegisterMemory.
@@ -286,12 +305,12 @@ absl::StatusOr<std::unique_ptr<Transport>> Transport::Create(const Options& opti
 Transport::Transport(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 
 // The last callbacks can use the transport, so they run before `impl_` is destroyed.
-Transport::~Transport() { impl_->node.Stop(0); }
+Transport::~Transport() { impl_->Stop(0); }
 
 absl::Status Transport::Start() { return impl_->node.Start(); }
 
 void Transport::Stop(absl::Duration patience) {
-  impl_->node.Stop(ToMonotonicNs(absl::Now() + patience));
+  impl_->Stop(ToMonotonicNs(absl::Now() + patience));
 }
 
 absl::Status Transport::AddPeer(NodeId node, std::vector<std::string> addresses) {
@@ -357,19 +376,31 @@ void Transport::SetRaftView(RaftView view) {
 
 void Transport::ShareStatus(std::string status) { impl_->node.ShareStatus(std::move(status)); }
 
+void Transport::AskForStatus(NodeId node, absl::Time deadline, CallDone done) {
+  // Appends to a slow follower can take longer than the caller waits.
+  impl_->node.Call(node, kStatusEndpoint, "", ToMonotonicNs(deadline), std::move(done),
+                   Lane::kUrgent);
+}
+
+void Transport::SetExecutor(CallExecutor executor) {
+  HAWSER_CHECK(executor != nullptr && impl_->deferred == nullptr);
+  impl_->deferred = std::make_shared<DeferredCallbacks>(std::move(executor));
+}
+
 void Transport::WatchConnections(std::function<void(NodeId, LinkKind, bool)> on_connected) {
   impl_->node.core().WatchConnections(std::move(on_connected));
 }
 
 CallId Transport::Call(NodeId node, absl::string_view endpoint, absl::string_view request,
                        absl::Time deadline, CallDone done, Lane lane) {
-  return impl_->node.Call(node, endpoint, request, ToMonotonicNs(deadline), std::move(done), lane);
+  return impl_->node.Call(node, endpoint, request, ToMonotonicNs(deadline),
+                          impl_->Defer(std::move(done)), lane);
 }
 
 CallId Transport::CallAppend(NodeId node, GroupId group, const MessageView& message, Hold hold,
                              absl::Time deadline, CallDone done) {
   return impl_->node.CallAppend(node, group, message, hold, ToMonotonicNs(deadline),
-                                std::move(done));
+                                impl_->Defer(std::move(done)));
 }
 
 CallId Transport::SendSnapshot(NodeId node, GroupId group, const MessageView& message,
@@ -382,20 +413,24 @@ CallId Transport::SendSnapshot(NodeId node, GroupId group, const MessageView& me
 CallId Transport::CallWithContent(NodeId node, absl::string_view endpoint,
                                   absl::string_view request, CallContent content,
                                   absl::Time deadline, CallDone done, ContentTimeouts timeouts) {
+  content.received = impl_->Defer(std::move(content.received));
   return impl_->node.CallWithContent(node, endpoint, request, std::move(content),
-                                     ToMonotonicNs(deadline), std::move(done), timeouts);
+                                     ToMonotonicNs(deadline), impl_->Defer(std::move(done)),
+                                     timeouts);
 }
 
 void Transport::Cancel(CallId call) { impl_->node.Cancel(call); }
 
 absl::Status Transport::RegisterEndpoint(absl::string_view endpoint, EndpointHandler handler,
                                          EndpointOptions options) {
-  return impl_->node.RegisterEndpoint(endpoint, std::move(handler), std::move(options));
+  return impl_->RegisterEndpoint(endpoint, std::move(handler), std::move(options));
 }
 
 absl::Status Transport::RegisterContentEndpoint(absl::string_view endpoint, ContentHandler handler,
                                                 EndpointOptions options) {
-  return impl_->node.RegisterEndpoint(endpoint, std::move(handler), std::move(options));
+  if (impl_->deferred != nullptr && !options.executor)
+    handler = impl_->deferred->Defer(std::move(handler));
+  return impl_->RegisterEndpoint(endpoint, std::move(handler), std::move(options));
 }
 
 absl::Status Transport::SetMembers(GroupId group, std::vector<GroupMember> members) {

@@ -228,9 +228,9 @@ class Transport {
   // further calls end with kNotSent. A call whose caller no longer waits counts until its response
   // arrives, because the peer may be working on it.
   //
-  // `done` runs exactly once, on the thread of the event loop, and not inside the method that
-  // starts the call. Exception: after Stop, `done` runs inside that method, so it must not repeat a
-  // call whose CallResult::refusal is SendResult::kStopped.
+  // `done` runs exactly once, on the thread of the event loop or that of SetExecutor, and not
+  // inside the method that starts the call. Exception: after Stop, `done` runs inside that method,
+  // so it must not repeat a call whose CallResult::refusal is SendResult::kStopped.
 
   // Calls `endpoint` of `node`. `request` is copied. Calls in one lane arrive in the order in which
   // they were made, and so do their responses. Requests and responses over 1 KiB
@@ -284,12 +284,12 @@ class Transport {
                          CallContent content, absl::Time deadline, CallDone done,
                          ContentTimeouts timeouts = {});
 
-  // Handles calls with content to `endpoint` from the nodes that `options` allows. The executor in
-  // `options` must be empty. Must be called before Start. Errors are those of RegisterEndpoint.
+  // Handles calls with content to `endpoint` from the nodes that `options` allows. Must be called
+  // before Start. Errors are those of RegisterEndpoint.
   absl::Status RegisterContentEndpoint(absl::string_view endpoint, ContentHandler handler,
                                        EndpointOptions options = {});
 
-  // Ends `call` with kCancelled, unless it has already ended. `done` runs later, in the event loop.
+  // Ends `call` with kCancelled, unless it has already ended. `done` runs later.
   void Cancel(CallId call);
 
   // Handles calls to `endpoint` from the nodes that `options` allows. Must be called before Start.
@@ -415,6 +415,13 @@ class Transport {
   // Errors: those of AddPeer, except AlreadyExists.
   absl::Status SetPeerOnDemand(NodeId node, std::vector<std::string> addresses);
 
+  // Lets `executor` run the application's code for calls, in place of the event loop: the handler
+  // of each endpoint that is registered from now on without an executor, and `done` of Call,
+  // CallAppend and CallWithContent. Of their content, it runs ContentWriter::Finish. Stop completes
+  // the calls that still wait for `executor` on its own thread, and drops the other work. Call this
+  // method at most once, before Start and before the first call.
+  void SetExecutor(CallExecutor executor);
+
   // Returns how many bytes of payload fit into a message with `entries` entries to `node`, or -1 if
   // that is too many entries. The payload is all data, contexts and unknown fields. A call or
   // response is one entry, whose payload includes the name of the endpoint. Applies the limits of
@@ -455,6 +462,7 @@ class Transport {
   void CountRefused(NodeId node, SendResult reason);
   void RejectMessage();
   void ShareStatus(std::string status);
+  void AskForStatus(NodeId node, absl::Time deadline, CallDone done);
   void WatchConnections(std::function<void(NodeId, LinkKind, bool)> on_connected);
 
   std::unique_ptr<Impl> impl_;

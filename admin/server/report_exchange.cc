@@ -77,23 +77,22 @@ void ReportExchange::Ask(const StreamList& list, int64_t now_ns, absl::Time now)
     if (stream.state() != "up" || !member || !stream.drain().empty() || stream.draining_there()) {
       continue;
     }
-    transport_->Call(
-        stream.node(), kStatusEndpoint, "", now + kPatience,
-        [shared = shared_, node = stream.node(), now_ns](const CallResult& result) {
-          Shared::Received received;
-          if (result.status != CallStatus::kOk || result.response.size() > kReportBytesMax ||
-              !received.report.ParseFromArray(result.response.data(),
-                                              static_cast<int>(result.response.size())) ||
-              received.report.node() != node) {
-            return;
-          }
-          CleanReport(&received.report);
-          received.time_ns = now_ns;
-          MutexLock lock(&shared->mu);
-          shared->reports[node] = std::move(received);
-        },
-        // Appends to a slow follower can take longer than the patience.
-        hawser::Lane::kUrgent);
+    AdapterApi(transport_)
+        .AskForStatus(stream.node(), now + kPatience,
+                      [shared = shared_, node = stream.node(), now_ns](const CallResult& result) {
+                        Shared::Received received;
+                        if (result.status != CallStatus::kOk ||
+                            result.response.size() > kReportBytesMax ||
+                            !received.report.ParseFromArray(
+                                result.response.data(), static_cast<int>(result.response.size())) ||
+                            received.report.node() != node) {
+                          return;
+                        }
+                        CleanReport(&received.report);
+                        received.time_ns = now_ns;
+                        MutexLock lock(&shared->mu);
+                        shared->reports[node] = std::move(received);
+                      });
   }
 }
 

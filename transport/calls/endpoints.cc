@@ -4,6 +4,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "base/called_once.h"
 #include "base/clean_text.h"
 #include "base/log.h"
 #include "base/released_by_call.h"
@@ -19,10 +20,6 @@ constexpr char kMustNotCall[] = "this node must not call the endpoint";
 }  // namespace
 
 absl::Status Endpoints::Add(absl::string_view name, Handler handler, EndpointOptions options) {
-  if (options.executor && std::holds_alternative<ContentHandler>(handler)) {
-    return absl::InvalidArgumentError(
-        "an endpoint with content has no executor; its readers and writers can use one");
-  }
   if (!IsEndpointName(name)) {
     return absl::InvalidArgumentError(absl::StrCat("the name of an endpoint must have 1 to ",
                                                    kEndpointNameBytesMax, " bytes, but has ",
@@ -65,17 +62,26 @@ bool Endpoints::Admit(Endpoint* endpoint, const Caller& caller) {
   return false;
 }
 
-absl::StatusOr<CallContent> Endpoints::Open(const Caller& caller, absl::string_view name,
-                                            absl::string_view request) {
+void Endpoints::Open(const Caller& caller, absl::string_view name, absl::string_view request,
+                     Opened opened) {
   const auto found = endpoints_.find(name);
-  if (found == endpoints_.end()) return absl::NotFoundError(kNoSuchEndpoint);
-  Endpoint* const endpoint = found->second.get();
-  if (!Admit(endpoint, caller)) return absl::PermissionDeniedError(kMustNotCall);
+  if (found == endpoints_.end()) return opened(absl::NotFoundError(kNoSuchEndpoint));
+  const std::shared_ptr<Endpoint>& endpoint = found->second;
+  if (!Admit(endpoint.get(), caller)) {
+    return opened(absl::PermissionDeniedError(kMustNotCall));
+  }
   const ContentHandler* const handler = std::get_if<ContentHandler>(&endpoint->handler);
   if (handler == nullptr) {
-    return absl::InvalidArgumentError("calls to this endpoint have no content");
+    return opened(absl::InvalidArgumentError("calls to this endpoint have no content"));
   }
-  return (*handler)(caller, request);
+  if (!endpoint->options.executor) return opened((*handler)(caller, request));
+  auto work =
+      [endpoint, handler, caller, request = std::string(request),
+       opened = CalledOnce<absl::StatusOr<CallContent>>(
+           std::move(opened), absl::InternalError("the executor has dropped the call"))]() mutable {
+        std::move(opened)((*handler)(caller, request));
+      };
+  endpoint->options.executor(ReleasedByCall(std::move(work)));
 }
 
 void Endpoints::Run(const Caller& caller, absl::string_view name, absl::string_view request,

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
+#include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
@@ -48,18 +49,18 @@ class Endpoints {
       : clock_(clock), transfers_(std::move(transfers)) {}
 
   // Adds an endpoint. Returns InvalidArgument if the name is reserved or does not have 1 to 64
-  // bytes, or if there is an executor for calls with content, and AlreadyExists if the name is
-  // used.
+  // bytes, and AlreadyExists if the name is used.
   absl::Status Add(absl::string_view name, Handler handler, EndpointOptions options);
 
   // Handles a call of `caller`. An executor does not run the handler after `deadline_ns`.
   void Run(const Caller& caller, absl::string_view name, absl::string_view request, Lease lease,
            int64_t deadline_ns, CallResponder responder);
 
-  // Asks the handler of an endpoint for the content of a call. Returns its error, NotFound if there
-  // is no such endpoint, and PermissionDenied if `caller` must not call it.
-  absl::StatusOr<CallContent> Open(const Caller& caller, absl::string_view name,
-                                   absl::string_view request);
+  // Asks the handler of an endpoint for the content of a call, and passes that to `opened`: at
+  // once, or on the endpoint's executor. An error is that of the handler, NotFound if there is no
+  // such endpoint, or PermissionDenied if `caller` must not call it.
+  using Opened = absl::AnyInvocable<void(absl::StatusOr<CallContent>)>;
+  void Open(const Caller& caller, absl::string_view name, absl::string_view request, Opened opened);
 
   std::vector<EndpointStatus> Describe() const;
 

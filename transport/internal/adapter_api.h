@@ -42,6 +42,12 @@ class AdapterApi {
   // endpoint kStatusEndpoint with an empty request. admin::AdminServer uses this.
   void ShareStatus(std::string status) { transport_->ShareStatus(std::move(status)); }
 
+  // Calls kStatusEndpoint of `node`. `done` runs on the thread of the event loop, so that it does
+  // not wait for the executor of Transport::SetExecutor.
+  void AskForStatus(NodeId node, absl::Time deadline, CallDone done) {
+    transport_->AskForStatus(node, deadline, std::move(done));
+  }
+
   // Calls `on_connected` whenever RaftHandler::OnPeerChange reports a node as connected, and when
   // `dialed_by_peer` changes for a connected node. That is true if the peer has dialed the newest
   // gRPC connection. The function runs on the thread of the event loop, and must not call the

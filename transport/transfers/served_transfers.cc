@@ -1,6 +1,7 @@
 // Handles the transfers of other nodes: ServedTransfer, and the methods of TransferTable for them.
 
 #include <algorithm>
+#include <iterator>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -32,6 +33,10 @@ CallStatus StatusOf(const absl::Status& error) {
   if (absl::IsNotFound(error)) return CallStatus::kUnknownEndpoint;
   if (absl::IsPermissionDenied(error)) return CallStatus::kPermissionDenied;
   return absl::IsInvalidArgument(error) ? CallStatus::kRequestError : CallStatus::kServerError;
+}
+
+void FailWith(const absl::Status& error, CallResponder responder) {
+  std::move(responder).Fail(StatusOf(error), error.message());
 }
 
 // Returns the message as bytes, without the fields that depend on the sender.
@@ -142,6 +147,11 @@ void ServedTransfer::Replace(const std::string& reason, bool keep_content) {
   if (!keep_content) sink->Abort(absl::CancelledError(reason));
 }
 
+bool ServedTransfer::IsContinuedBy(const Snapshot& snapshot) const {
+  return parts_.sink->status().ok() && parts_.sink->mac() != nullptr &&
+         snapshot.state == parts_.snapshot.state;
+}
+
 int64_t ServedTransfer::SendNext(bool may_send) {
   if (reads_.empty()) return -1;
   if (may_send) parts_.source->ReadOnDemand();
@@ -172,6 +182,7 @@ void TransferTable::Serve(const Caller& caller, absl::string_view call, absl::st
   }
   const ServedKey key(caller.node, name.id);
   if (name.verb == TransferVerb::kReset) {
+    opening_.erase(key);
     Forget(key);
     return std::move(responder).Reply("");
   }
@@ -196,26 +207,96 @@ void TransferTable::OnHeader(const Caller& caller, const TransferName& name,
     return std::move(responder).Fail(CallStatus::kRequestError, "the header is malformed");
   }
   const ServedKey key(caller.node, name.id);
-  auto found = served_.find(key);
+  const auto found = served_.find(key);
   if (found == served_.end() && header.resumes()) {
     transport::v1::TransferProgress progress;
     progress.set_unknown(true);
     return std::move(responder).Reply(progress.SerializeAsString());
   }
-  if (found == served_.end()) {
-    absl::StatusOr<std::unique_ptr<ServedTransfer>> opened = Open(caller, name.id, header);
-    if (!opened.ok()) {
-      return std::move(responder).Fail(StatusOf(opened.status()), opened.status().message());
-    }
-    found = served_.emplace(key, *std::move(opened)).first;
+  HeaderCall call = {caller, name.attempt, std::move(header), std::move(responder)};
+  if (found != served_.end()) return PassHeader(found->second.get(), std::move(call));
+  if (auto earlier = opening_.extract(key)) {
+    opening_.emplace(key, std::move(call));
+    return RefuseAttempt(std::move(earlier.mapped().responder));
   }
-  found->second->called_ns = turn_->now_ns();
-  turn_->WakeAt(found->second->forget_ns());
-  found->second->OnHeader(name.attempt, header, std::move(responder));
+  if (!MakeRoom(caller.node)) {
+    return FailWith(absl::ResourceExhaustedError(kTooManyTransfers), std::move(call.responder));
+  }
+  if (call.header.snapshot().empty()) return OpenCall(key, std::move(call));
+  ServedTransfer::Parts parts;
+  parts.name = "snapshot";
+  absl::StatusOr<std::shared_ptr<ContentSink>> sink =
+      OpenSnapshot(caller, call.header, &parts.snapshot);
+  if (!sink.ok()) {
+    ++refused_;
+    if (refusal_log_.ShouldLog(sink.status().message())) {
+      Log(LogLevel::kWarning,
+          absl::StrCat("refused a snapshot of group ", call.header.group(), " from node ",
+                       caller.node, ": ", sink.status().message(), " (refused so far: ", refused_,
+                       ")"));
+    }
+    return FailWith(sink.status(), std::move(call.responder));
+  }
+  parts.sink = *std::move(sink);
+  AddServed(key, std::move(parts), std::move(call));
+}
+
+void TransferTable::OpenCall(const ServedKey& key, HeaderCall call) {
+  const absl::Status admitted = limits_.unfinished().Admit(SubjectOf(key.first, call.header));
+  if (!admitted.ok()) return FailWith(admitted, std::move(call.responder));
+  const HeaderCall& waiting = opening_.emplace(key, std::move(call)).first->second;
+  // The relay runs nothing after this table has gone.
+  auto opened = [this, key, relay = relay_](absl::StatusOr<CallContent> content) {
+    relay->Run(
+        [this, key, content = std::move(content)]() mutable { OnOpened(key, std::move(content)); });
+  };
+  endpoints_->Open(waiting.caller, waiting.header.endpoint(), waiting.header.request(),
+                   std::move(opened));
+}
+
+void TransferTable::OnOpened(const ServedKey& key, absl::StatusOr<CallContent> content) {
+  auto waiting = opening_.extract(key);
+  if (waiting.empty()) return;
+  HeaderCall& call = waiting.mapped();
+  if (!content.ok()) return FailWith(content.status(), std::move(call.responder));
+  ServedTransfer::Parts parts;
+  parts.name = call.header.endpoint();
+  // Another leader can continue a snapshot, so only that is kept for the longest time.
+  parts.silent_ns = SilentNs(call.header);
+  const TransferSubject subject = SubjectOf(key.first, call.header);
+  if (content->sent != nullptr) {
+    parts.source = std::make_shared<ContentSource>(std::move(content->sent), relay_, &limits_,
+                                                   subject, [this, key] { AdvanceServed(key); });
+  }
+  if (content->received != nullptr) {
+    parts.sink =
+        std::make_shared<ContentSink>(std::move(content->received), relay_, &limits_, subject);
+  }
+  AddServed(key, std::move(parts), std::move(call));
+}
+
+void TransferTable::AddServed(const ServedKey& key, ServedTransfer::Parts parts, HeaderCall call) {
+  if ((parts.sink != nullptr) != call.header.sends() ||
+      (parts.source != nullptr) != call.header.accepts()) {
+    return FailWith(absl::InvalidArgumentError("the endpoint expects other content"),
+                    std::move(call.responder));
+  }
+  parts.caller = key.first;
+  parts.since_ns = turn_->now_ns();
+  parts.data_bytes_max = DataBytesMax(turn_->options());
+  const auto added = served_.emplace(key, std::make_unique<ServedTransfer>(std::move(parts))).first;
+  PassHeader(added->second.get(), std::move(call));
+}
+
+void TransferTable::PassHeader(ServedTransfer* transfer, HeaderCall call) {
+  transfer->called_ns = turn_->now_ns();
+  turn_->WakeAt(transfer->forget_ns());
+  transfer->OnHeader(call.attempt, call.header, std::move(call.responder));
 }
 
 bool TransferTable::MakeRoom(NodeId caller) {
-  int running = 0;
+  auto running =
+      std::distance(opening_.lower_bound({caller, 0}), opening_.upper_bound({caller, UINT64_MAX}));
   std::vector<std::pair<int64_t, ServedKey>> orphans;  // With the times of their last calls.
   for (const auto& [key, transfer] : served_) {
     if (key.first != caller) continue;
@@ -230,53 +311,6 @@ bool TransferTable::MakeRoom(NodeId caller) {
   return running < kTransfersMax;
 }
 
-absl::StatusOr<std::unique_ptr<ServedTransfer>> TransferTable::Open(const Caller& caller,
-                                                                    uint64_t id,
-                                                                    const TransferHeader& header) {
-  if (!MakeRoom(caller.node)) return absl::ResourceExhaustedError(kTooManyTransfers);
-  ServedTransfer::Parts parts;
-  parts.caller = caller.node;
-  parts.since_ns = turn_->now_ns();
-  parts.data_bytes_max = DataBytesMax(turn_->options());
-  // Another leader can continue a snapshot, so its content is kept for the longest time.
-  if (header.snapshot().empty()) parts.silent_ns = SilentNs(header);
-  if (!header.snapshot().empty()) {
-    parts.name = "snapshot";
-    absl::StatusOr<std::shared_ptr<ContentSink>> opened =
-        OpenSnapshot(caller, header, &parts.snapshot);
-    if (!opened.ok()) {
-      ++refused_;
-      if (refusal_log_.ShouldLog(opened.status().message())) {
-        Log(LogLevel::kWarning,
-            absl::StrCat("refused a snapshot of group ", header.group(), " from node ", caller.node,
-                         ": ", opened.status().message(), " (refused so far: ", refused_, ")"));
-      }
-      return opened.status();
-    }
-    parts.sink = *std::move(opened);
-  } else {
-    parts.name = header.endpoint();
-    const TransferSubject subject = SubjectOf(caller.node, header);
-    if (absl::Status status = limits_.unfinished().Admit(subject); !status.ok()) return status;
-    absl::StatusOr<CallContent> content =
-        endpoints_->Open(caller, header.endpoint(), header.request());
-    if (!content.ok()) return content.status();
-    if (content->sent != nullptr) {
-      parts.source = std::make_shared<ContentSource>(
-          std::move(content->sent), relay_, &limits_, subject,
-          [this, key = ServedKey(caller.node, id)] { AdvanceServed(key); });
-    }
-    if (content->received != nullptr) {
-      parts.sink =
-          std::make_shared<ContentSink>(std::move(content->received), relay_, &limits_, subject);
-    }
-  }
-  if ((parts.sink != nullptr) != header.sends() || (parts.source != nullptr) != header.accepts()) {
-    return absl::InvalidArgumentError("the endpoint expects other content");
-  }
-  return std::make_unique<ServedTransfer>(std::move(parts));
-}
-
 absl::StatusOr<std::shared_ptr<ContentSink>> TransferTable::OpenSnapshot(
     const Caller& caller, const TransferHeader& header, ServedTransfer::Snapshot* snapshot) {
   RaftpbDecoder decoder;
@@ -286,17 +320,24 @@ absl::StatusOr<std::shared_ptr<ContentSink>> TransferTable::OpenSnapshot(
     return absl::InvalidArgumentError("the header contains no MsgSnap");
   }
   *snapshot = {header.group(), message.to, message.term, StateOf(message)};
-  ServedTransfer* const earlier = FindEarlier(*snapshot);
-  if (earlier != nullptr && snapshot->term < earlier->parts().snapshot.term) {
-    return absl::FailedPreconditionError("a snapshot of a later term is being received");
+  const auto [running, installing] = FindEarlier(*snapshot);
+  for (const ServedTransfer* const earlier : {running, installing}) {
+    if (earlier != nullptr && snapshot->term < earlier->parts().snapshot.term) {
+      return absl::FailedPreconditionError("a snapshot of a later term is being received");
+    }
   }
-  const std::shared_ptr<ContentSink> received =
-      earlier == nullptr ? nullptr : earlier->parts().sink;
-  if (received != nullptr && received->status().ok() && received->mac() != nullptr &&
-      header.skips() && snapshot->state == earlier->parts().snapshot.state) {
+  const auto end_running = [&caller, running = running] {
+    if (running == nullptr || running->replaced()) return;
+    running->Replace(absl::StrCat("node ", caller.node, " has sent another snapshot"),
+                     /*keep_content=*/false);
+  };
+  for (ServedTransfer* const earlier : {running, installing}) {
+    if (earlier == nullptr || !header.skips() || !earlier->IsContinuedBy(*snapshot)) continue;
+    std::shared_ptr<ContentSink> received = earlier->parts().sink;
     earlier->Replace(absl::StrCat("node ", caller.node, " has sent this snapshot again"),
                      /*keep_content=*/true);
-    if (!received->finishing()) handler_->OnSnapshotResumed(caller.node, header.group(), message);
+    end_running();
+    if (earlier == running) handler_->OnSnapshotResumed(caller.node, header.group(), message);
     return received;
   }
   const TransferSubject subject = SubjectOf(caller.node, header);
@@ -306,15 +347,13 @@ absl::StatusOr<std::shared_ptr<ContentSink>> TransferTable::OpenSnapshot(
   if (writer == nullptr) {
     return absl::FailedPreconditionError("the application refuses the snapshot");
   }
-  if (received != nullptr && !received->finishing()) {
-    earlier->Replace(absl::StrCat("node ", caller.node, " has sent another snapshot"),
-                     /*keep_content=*/false);
-  }
+  end_running();
   return std::make_shared<ContentSink>(std::move(writer), relay_, &limits_, subject,
                                        header.skips() ? ContentMac::WithRandomKey() : nullptr);
 }
 
-ServedTransfer* TransferTable::FindEarlier(const ServedTransfer::Snapshot& snapshot) const {
+TransferTable::Earlier TransferTable::FindEarlier(const ServedTransfer::Snapshot& snapshot) const {
+  Earlier found;
   for (const auto& [key, transfer] : served_) {
     const ServedTransfer::Snapshot& earlier = transfer->parts().snapshot;
     const bool receives = !transfer->replaced() && !earlier.state.empty();
@@ -322,12 +361,13 @@ ServedTransfer* TransferTable::FindEarlier(const ServedTransfer::Snapshot& snaps
       continue;
     }
     const ContentSink& sink = *transfer->parts().sink;
-    // The application may install a complete snapshot, which must not be interrupted.
-    if (!sink.finishing() || (!sink.finished() && earlier.state == snapshot.state)) {
-      return transfer.get();
+    if (!sink.finishing()) {
+      found.running = transfer.get();
+    } else if (!sink.finished() && transfer->IsContinuedBy(snapshot)) {
+      found.installing = transfer.get();
     }
   }
-  return nullptr;
+  return found;
 }
 
 void TransferTable::AdvanceServed(const ServedKey& key) {
@@ -342,6 +382,7 @@ void TransferTable::AdvanceServed(const ServedKey& key) {
 }
 
 void TransferTable::OnCallerEnded(NodeId caller) {
+  opening_.erase(opening_.lower_bound({caller, 0}), opening_.upper_bound({caller, UINT64_MAX}));
   for (const auto& [key, transfer] : served_) {
     if (key.first != caller) continue;
     transfer->OnCallerEnded();

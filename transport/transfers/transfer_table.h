@@ -69,6 +69,8 @@ class ServedTransfer {
   // `reason` as an error. The content that was received is lost unless `keep_content` is true.
   void Replace(const std::string& reason, bool keep_content);
   bool replaced() const { return !replaced_.empty(); }
+  // Returns true if a transfer of `snapshot` can take over the content that this one has received.
+  bool IsContinuedBy(const Snapshot& snapshot) const;
 
   // Stops waiting for more content, because the process of the caller has ended. Another leader can
   // continue a snapshot, so that one still waits.
@@ -186,10 +188,30 @@ class TransferTable {
   // served_transfers.cc
   using ServedKey = std::pair<NodeId, uint64_t>;  // The caller, and the id of the transfer.
 
+  // The transfers that a new snapshot for a replica meets.
+  struct Earlier {
+    // The only one whose content is incomplete. The new snapshot continues or ends it.
+    ServedTransfer* running = nullptr;
+    // An equal snapshot that the application is installing, which must not be interrupted.
+    ServedTransfer* installing = nullptr;
+  };
+
+  // A "header" call without a response.
+  struct HeaderCall {
+    Caller caller;
+    uint32_t attempt;
+    transport::v1::TransferHeader header;
+    CallResponder responder;
+  };
+
   void OnHeader(const Caller& caller, const TransferName& name, absl::string_view request,
                 CallResponder responder);
-  absl::StatusOr<std::unique_ptr<ServedTransfer>> Open(const Caller& caller, uint64_t id,
-                                                       const transport::v1::TransferHeader& header);
+  // Asks the handler of an endpoint for its content. OnOpened follows, at once or later.
+  void OpenCall(const ServedKey& key, HeaderCall call);
+  void OnOpened(const ServedKey& key, absl::StatusOr<CallContent> content);
+  // Begins a transfer, unless `parts` has other content than its caller.
+  void AddServed(const ServedKey& key, ServedTransfer::Parts parts, HeaderCall call);
+  void PassHeader(ServedTransfer* transfer, HeaderCall call);
   // Returns false if the process of `caller` has kTransfersMax transfers. Limits those of its
   // earlier processes to the same number.
   bool MakeRoom(NodeId caller);
@@ -197,8 +219,7 @@ class TransferTable {
   absl::StatusOr<std::shared_ptr<ContentSink>> OpenSnapshot(
       const Caller& caller, const transport::v1::TransferHeader& header,
       ServedTransfer::Snapshot* snapshot);
-  // Returns the snapshot that `snapshot` continues or replaces, or nullptr.
-  ServedTransfer* FindEarlier(const ServedTransfer::Snapshot& snapshot) const;
+  Earlier FindEarlier(const ServedTransfer::Snapshot& snapshot) const;
   // Responds to the calls that request content.
   void AdvanceServed(const ServedKey& key);
   // Destroys a transfer, and thereby runs code of the application, after it has left the table.
@@ -216,6 +237,8 @@ class TransferTable {
   absl::btree_map<CallId, std::unique_ptr<OutgoingTransfer>> outgoing_;
   std::map<NodeId, WaitingTransfers> waiting_;  // Only TickWaiting removes elements.
   absl::btree_map<ServedKey, std::unique_ptr<ServedTransfer>> served_;
+  // The latest call of each transfer whose handler has not returned yet.
+  std::map<ServedKey, HeaderCall> opening_;
   absl::btree_map<NodeId, SnapshotCounts> snapshots_;  // By receiver.
   uint64_t refused_ = 0;                               // The number of refused snapshots.
   LogLimiter refusal_log_;
