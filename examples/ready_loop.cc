@@ -47,7 +47,7 @@ class Member {
   // The Ready loop. Returns after Stop, or when this member has been removed.
   void Run(const std::map<uint64_t, std::string>& addresses) {
     for (const auto& [id, address] : addresses) network_.SetAddress(id, address);
-    network_.SetMembers(node_.conf_state());
+    network_.SetMembers(node_.conf_state(), /*index=*/0);
     Clock::time_point next_tick = Clock::now();
     while (running_) {
       network_.Deliver(next_tick - Clock::now());
@@ -94,7 +94,9 @@ class Member {
   }
 
   void Apply(const toy::Entry& entry) {
-    if (entry.type == toy::EntryConfChange) network_.SetMembers(node_.ApplyConfChange(entry));
+    if (entry.type == toy::EntryConfChange) {
+      network_.SetMembers(node_.ApplyConfChange(entry), entry.index);
+    }
     if (auto client = clients_.extract(entry.index)) client.mapped().set_value();
   }
 

@@ -22,8 +22,6 @@
 #include <map>
 #include <mutex>
 #include <optional>
-#include <set>
-#include <sstream>
 #include <string>
 #include <system_error>
 #include <thread>
@@ -97,18 +95,10 @@ class Shard {
   }
 
   // With RocksDB, this is a checkpoint. A real store also deletes those that no transfer reads.
-  // The data in the snapshot's message lists the replicas that were removed.
-  void TakeSnapshot(uint64_t index, const std::set<uint64_t>& removed) {
+  void TakeSnapshot(uint64_t index) {
     fs::create_directory(SnapshotPath(index));
     for (const auto& [key, value] : state_) std::ofstream(SnapshotPath(index) / key) << value;
-    std::ostringstream data;
-    for (const uint64_t id : removed) data << id << " ";
-    raft_.Compact(index, data.str());
-  }
-
-  static std::set<uint64_t> RemovedIn(const toy::Snapshot& snapshot) {
-    std::istringstream data(snapshot.data);
-    return {std::istream_iterator<uint64_t>(data), {}};
+    raft_.Compact(index);
   }
 
  private:
@@ -146,7 +136,6 @@ class Worker {
 
   // Only the worker's thread uses these fields.
   std::map<GroupId, Shard> shards;
-  std::set<GroupId> deleted;  // A real store keeps this set on its disk.
   Clock::time_point next_tick = Clock::now();
 
  private:
@@ -198,7 +187,7 @@ class Node {
       shard.StepSnapshot(std::move(snap), std::move(path), std::move(done));
     };
     Check(network_.AddGroup(group, ThreadOf(group), std::move(raft)));
-    network_.SetMembers(group, members);
+    network_.SetMembers(group, members, /*index=*/0);
   }
 
   // Runs `use` on the shard's thread, and waits for that. It gets null if the node lacks the shard.
@@ -222,16 +211,15 @@ class Node {
   Network::Settings Settings() {
     Network::Settings settings;
     settings.threads = kThreads;
-    // A leader's first message creates a new member, unless it is a late one for a deleted member.
+    // A leader's first heartbeat creates a new member.
     settings.on_unknown_replica = [this](GroupId group, hawser::NodeId, const toy::Message&) {
-      if (group < kShards && WorkerOf(group).deleted.count(group) == 0) AddShard(group, {});
+      if (group < kShards) AddShard(group, {});
     };
     return settings;
   }
 
   void DeleteShard(GroupId group) {
     network_.RemoveGroup(group);
-    WorkerOf(group).deleted.insert(group);
     WorkerOf(group).shards.erase(group);
     fs::remove_all(directory_ / std::to_string(group));
   }
@@ -247,8 +235,7 @@ class Node {
         toy::Ready ready = shard.raft().TakeReady();
         shard.Store(ready);
         if (ready.snapshot.has_value()) {
-          network_.SetMembers(group, shard.raft().conf_state());
-          network_.RemoveReplicas(group, Shard::RemovedIn(*ready.snapshot));
+          network_.SetMembers(group, shard.raft().conf_state(), ready.snapshot->metadata.index);
         }
         if (!ready.messages.empty()) messages[group] = std::move(ready.messages);
         if (!ready.committed_entries.empty()) committed[group] = std::move(ready.committed_entries);
@@ -263,9 +250,9 @@ class Node {
     for (const toy::Entry& entry : entries) {
       shard.Apply(entry);
       if (entry.type != toy::EntryConfChange) continue;
-      network_.SetMembers(group, shard.raft().conf_state());
+      network_.SetMembers(group, shard.raft().conf_state(), entry.index);
       // A new member ignores snapshots that do not list it.
-      shard.TakeSnapshot(entry.index, network_.removed_replicas(group));
+      shard.TakeSnapshot(entry.index);
     }
   }
 

@@ -14,7 +14,7 @@
 
 namespace toy {
 
-enum MessageType { MsgApp = 3, MsgAppResp = 4, MsgSnap = 7 };
+enum MessageType { MsgApp = 3, MsgAppResp = 4, MsgSnap = 7, MsgHeartbeat = 8 };
 enum EntryType { EntryNormal = 0, EntryConfChange = 1 };
 
 struct Entry {
@@ -66,7 +66,13 @@ class RawNode {
 
   const ConfState& conf_state() const { return members_; }
 
-  void Tick() { Broadcast(); }
+  void Tick() {
+    for (const uint64_t node : members_.voters) {
+      if (id_ != kLeader || node == id_) continue;
+      NewMessage(MsgHeartbeat, node, 0).commit = std::min(commit_, match_[node]);
+    }
+    Broadcast();
+  }
 
   // Only for the leader. Returns the index of the entry.
   uint64_t Propose(EntryType type, std::string data) {
@@ -78,6 +84,7 @@ class RawNode {
   }
 
   void Step(Message message) {
+    if (message.type == MsgHeartbeat) return Commit(message.commit);
     if (message.type == MsgApp) return OnAppend(std::move(message));
     if (message.type == MsgSnap) return OnSnapshot(std::move(message));
     if (message.reject && match_[message.from] < snapshot_.metadata.index) {
@@ -100,9 +107,7 @@ class RawNode {
   }
 
   // Sends a snapshot from now on in place of the entries up to `index`, which was applied last.
-  void Compact(uint64_t index, std::string data) {
-    snapshot_ = {std::move(data), {members_, index, 1}};
-  }
+  void Compact(uint64_t index) { snapshot_.metadata = {members_, index, 1}; }
 
   Ready TakeReady() { return std::exchange(ready_, {}); }
 

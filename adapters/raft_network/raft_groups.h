@@ -6,7 +6,7 @@
 //   hawser::RaftGroups<raftpb::Message> network({/*threads=*/4});
 //   absl::Status status = network.Start(options, addresses);
 //   status = network.AddGroup(group, thread, {step, unreachable, snapshot_result, removed});
-//   network.SetMembers(group, conf_state);
+//   network.SetMembers(group, conf_state, index);
 //   while (running) {  // On each thread.
 //     network.Deliver(thread, time_until_next_tick);
 //     ...  // Tick, take the Readies of the thread's groups, and store their entries.
@@ -75,10 +75,10 @@ class RaftGroups : private RaftHandler {
     // network then uses the node from which that replica has sent. Runs on any thread that calls
     // the network, and must not call it.
     std::function<NodeId(GroupId, uint64_t replica)> node_of = nullptr;
-    // Deliver calls it with a message, other than a snapshot, for a replica that this node lacks.
-    // That is dropped unless the function adds the replica to the same thread. That is the thread
-    // of the group's present replica, or else the group modulo `threads`. Never create a replica
-    // whose id this node has had before, because it has forgotten its votes and its log.
+    // Deliver calls it when a leader asks for a replica that this node lacks: with a heartbeat
+    // whose commit index is 0, and not for a replica that RemoveGroup has removed. The heartbeat is
+    // dropped unless the function adds the replica to the same thread. That is the thread of the
+    // group's present replica, or else the group modulo `threads`.
     std::function<void(GroupId, NodeId from, const Message&)> on_unknown_replica = nullptr;
     // For threads with event loops: must make `thread` call Deliver, and not block. Runs on any
     // thread, until the network is destroyed.
@@ -108,7 +108,8 @@ class RaftGroups : private RaftHandler {
   void SetDialer(std::function<void(const DialRequest&)> dial) { dial_ = std::move(dial); }
 
   // Creates the transport. Endpoints and groups can then be added before Start. Sets flow_rules.
-  // With one thread and without `wake`, LoopMode::kThread becomes kShared.
+  // With one thread, Deliver also runs the handlers of endpoints without an executor, and the
+  // callbacks of calls. Without `wake`, LoopMode::kThread then becomes kShared.
   // Errors: those of Transport::Create.
   absl::Status Create(Options options) {
     if (transport_ != nullptr) return absl::FailedPreconditionError("the transport exists already");
@@ -129,7 +130,12 @@ class RaftGroups : private RaftHandler {
       inboxes_.WaitIn(transport_.get());
     }
     // RaftNetwork learns of its removal from refused connections.
-    return on_refused_ ? absl::OkStatus() : notices_.Serve(transport_.get());
+    absl::Status status = on_refused_ ? absl::OkStatus() : notices_.Serve(transport_.get());
+    if (settings_.threads == 1) {
+      transport_->SetExecutor(
+          [this](raft_network_internal::Work work) { inboxes_.PostToThread(0, std::move(work)); });
+    }
+    return status;
   }
 
   // Starts the transport that Create has made. `addresses` has "host:port" of each known node, and
@@ -206,6 +212,7 @@ class RaftGroups : private RaftHandler {
       transport_->SetMembers(group, {}).IgnoreError();
     });
     transport_->ReportLeader(group, /*leader=*/0, /*term=*/0);
+    receiver_.OnDeleted(*replica);
     inboxes_.Move(replica, raft_network_internal::kNoThread);
     snapshots_.CancelAll(transport_.get(), replica.get());
   }
@@ -222,41 +229,25 @@ class RaftGroups : private RaftHandler {
   }
 
   // Takes the group's ConfState: after AddGroup, after each applied change, and after each
-  // installed snapshot. A replica that has left all its lists is removed: its messages are dropped
-  // from now on, and its on_removed runs. Its id cannot return to the group. So pass the states in
-  // the order of the log, and begin with the one from which the Raft replays it. Sync the commit
-  // index of a removal first: after a power loss, this voter could need that replica again.
+  // installed snapshot. `index` is that of the entry or snapshot from which the state comes, or 0
+  // if the replica has applied nothing. A state is ignored if an earlier one had a higher index.
+  //
+  // A replica that has left all lists of a later state is removed: its messages are dropped from
+  // now on, and its on_removed runs. Its id cannot return to the group. Sync the commit index of a
+  // removal first: after a power loss, this voter could need that replica again.
   //
   // If its fields have other names than in plain_fields.h, copy them to a struct with those names.
   // Otherwise, a struct fails the build, and a protobuf message removes nobody and logs a warning.
   template <typename ConfState>
-  void SetMembers(GroupId group, const ConfState& conf_state) {
+  void SetMembers(GroupId group, const ConfState& conf_state, uint64_t index) {
     const std::shared_ptr<Replica> replica = inboxes_.Find(group);
     if (replica == nullptr) {
       return warnings_.Repeat("no members", absl::StrCat("the members of group ", group,
                                                          " are ignored; add the group first"));
     }
-    for (const uint64_t id : UpdateMembers(replica.get(), conf_state)) {
+    for (const uint64_t id : UpdateMembers(replica.get(), conf_state, index)) {
       if (id != replica->id()) notices_.Notify(replica.get(), id, replica->NodeOfReplica(id));
     }
-    notices_.Watch(replica);
-  }
-
-  // Returns the replicas that have left `group`. Store them with each snapshot of the group, after
-  // the SetMembers of its state. Otherwise, a voter forgets them when it restarts, and their
-  // on_removed may never run.
-  std::set<uint64_t> removed_replicas(GroupId group) const {
-    const std::shared_ptr<Replica> replica = inboxes_.Find(group);
-    if (replica == nullptr) return {};
-    return replica->With([](SharedState& state) { return state.departed; });
-  }
-
-  // Takes the removed replicas of a snapshot that the Raft has loaded or installed, after its
-  // ConfState.
-  void RemoveReplicas(GroupId group, const std::set<uint64_t>& ids) {
-    const std::shared_ptr<Replica> replica = inboxes_.Find(group);
-    if (replica == nullptr) return;
-    replica->With([&](SharedState& state) { state.departed.insert(ids.begin(), ids.end()); });
     notices_.Watch(replica);
   }
 
@@ -291,8 +282,7 @@ class RaftGroups : private RaftHandler {
   // Passes everything that has arrived for the groups of `thread` to their Rafts. If there is
   // nothing, waits up to `patience`. Only `thread` may call this method, at least once for each
   // tick. If a callback throws, the next call continues behind it. With one thread, this runs the
-  // event loop even without waiting, so do not hold a lock that Options::log_sink, or the callback
-  // of one of your calls, takes.
+  // event loop even without waiting, so do not hold a lock that Options::log_sink takes.
   void Deliver(int thread, std::chrono::nanoseconds patience = {}) {
     notices_.AskIfDue();
     receiver_.Deliver(thread, patience);
@@ -348,7 +338,8 @@ class RaftGroups : private RaftHandler {
 
   // Returns the replicas that have left with this state.
   template <typename ConfState>
-  std::vector<uint64_t> UpdateMembers(Replica* replica, const ConfState& conf_state) {
+  std::vector<uint64_t> UpdateMembers(Replica* replica, const ConfState& conf_state,
+                                      uint64_t index) {
     static_assert(raft_network_internal::kIsConfState<ConfState>,
                   "SetMembers takes the Raft's ConfState, which has `voters` or `nodes`");
     const auto lists = raft_network_internal::ConfigurationOf(conf_state);
@@ -357,11 +348,12 @@ class RaftGroups : private RaftHandler {
       warnings_.Repeat("ConfState", "a ConfState has an unknown field, so it removes no member");
     }
     std::vector<GroupMember> members = NodesOf(replica, lists);
-    const raft_network_internal::MemberChange change = replica->With([&](SharedState& state) {
-      auto updated = state.Update(replica->id(), lists, is_whole);
+    const auto change = replica->With([&](SharedState& state) {
+      auto updated = state.members.Update(lists, index, is_whole);
+      if (!updated.has_value()) return updated;
       // A replica that leaves must stay connected with the voters, to hear from them.
       const auto is_self = [&](const GroupMember& each) { return each.node == options_.node_id; };
-      if (state.departed.count(replica->id()) != 0 && !members.empty() &&
+      if (state.members.HasLeft(replica->id()) && !members.empty() &&
           std::none_of(members.begin(), members.end(), is_self)) {
         members.push_back({options_.node_id, /*votes=*/false});
       }
@@ -369,6 +361,7 @@ class RaftGroups : private RaftHandler {
       if (!state.is_closed) transport_->SetMembers(replica->group(), members).IgnoreError();
       return updated;
     });
+    if (!change.has_value()) return {};
     // Without members, the transport stops watching the leader.
     const auto has_regained = [&](SharedState& state) {
       return std::exchange(state.lacks_nodes, members.empty()) && !members.empty();
@@ -376,12 +369,12 @@ class RaftGroups : private RaftHandler {
     if (replica->With(has_regained)) {
       inboxes_.Post(replica, [replica] { replica->leader.is_reported = false; });
     }
-    for (const uint64_t id : change.returned) {
+    for (const uint64_t id : change->returned) {
       warnings_.Write(absl::StrCat(raft_network_internal::MemberName(replica->group(), id),
                                    " is refused, because it was removed before; a new member ",
                                    "needs a new id"));
     }
-    return change.departed;
+    return change->departed;
   }
 
   void OnMessage(NodeId from, GroupId group, const MessageView& view, Lease lease) override {

@@ -5,7 +5,7 @@
 //
 //   hawser::RaftNetwork<raftpb::Message> network({step, unreachable, snapshot_result, removed});
 //   absl::Status status = network.Start(options, addresses);
-//   network.SetMembers(conf_state);
+//   network.SetMembers(conf_state, index);
 //   while (running) {
 //     network.Deliver(time_until_next_tick);
 //     ...  // Tick, take the Ready, and store its entries.
@@ -69,7 +69,8 @@ class RaftNetwork {
     groups_.SetDialer(std::move(dial));
   }
 
-  // Creates the transport, whose endpoints can then be registered before Start.
+  // Creates the transport, whose endpoints can then be registered before Start. Deliver runs the
+  // handlers of those without an executor, and the callbacks of calls.
   // Sets flow_rules. Unless the Raft has `wake`, LoopMode::kThread becomes kShared.
   // Errors: those of Transport::Create, and InvalidArgument if the Raft lacks a function.
   absl::Status Create(Options options) {
@@ -113,17 +114,19 @@ class RaftNetwork {
   }
 
   // Takes the Raft's ConfState: at the start, after each applied change, and after each installed
-  // snapshot. A member that has left all its lists is removed: its connections are refused from now
-  // on, and its on_removed runs when a majority of the voters refuses them. Its id cannot be used
-  // again. So pass the states in the order of the log, and begin with the one from which the Raft
-  // replays it. Sync the commit index of a removal first: after a power loss, this voter could need
+  // snapshot. `index` is that of the entry or snapshot from which the state comes, or 0 if the Raft
+  // has applied nothing. A state is ignored if an earlier one had a higher index.
+  //
+  // A member that has left all lists of a later state is removed: its connections are refused from
+  // now on, and its on_removed runs when a majority of the voters refuses them. Its id cannot be
+  // used again. Sync the commit index of a removal first: after a power loss, this voter could need
   // that member again.
   //
   // If its fields have other names than in plain_fields.h, copy them to a struct with those names.
   // Otherwise, a struct fails the build, and a protobuf message removes nobody and logs a warning.
   template <typename ConfState>
-  void SetMembers(const ConfState& conf_state) {
-    const std::vector<NodeId> departed = groups_.UpdateMembers(replica_.get(), conf_state);
+  void SetMembers(const ConfState& conf_state, uint64_t index) {
+    const std::vector<NodeId> departed = groups_.UpdateMembers(replica_.get(), conf_state, index);
     // The refusal of a member that leaves as well would say nothing about those that remain.
     if (!absl::c_linear_search(departed, replica_->id())) {
       groups_.RemoveNodes({departed.begin(), departed.end()});
@@ -156,8 +159,8 @@ class RaftNetwork {
   }
 
   // Passes everything that has arrived to the Raft. If there is nothing, waits up to `patience`.
-  // Runs the event loop even without waiting, so do not hold a lock that Options::log_sink, or the
-  // callback of one of your calls, takes. If a callback throws, the next call continues behind it.
+  // Runs the event loop even without waiting, so do not hold a lock that Options::log_sink takes.
+  // If a callback throws, the next call continues behind it.
   // If this member has been removed, also waits up to 5 s until its last messages have arrived.
   void Deliver(std::chrono::nanoseconds patience = {}) { groups_.Deliver(/*thread=*/0, patience); }
 
@@ -179,7 +182,7 @@ class RaftNetwork {
   // Runs in Deliver, so that the Raft has passed its first ConfState.
   void CheckRemoval() {
     std::vector<NodeId> voters = replica_->With(
-        [](raft_network_internal::SharedState& state) { return state.lists.voters; });
+        [](raft_network_internal::SharedState& state) { return state.members.lists().voters; });
     if (voters.empty()) {
       absl::c_set_difference(addressed_.All(), removed(), std::back_inserter(voters));
     }

@@ -327,7 +327,7 @@ class Member {
 
   void SetMembers(const ConfState& members) {
     members_ = members;
-    network.SetMembers(members);
+    network.SetMembers(members, commit_);
     if (!leads()) return;
     std::map<uint64_t, Follower> before = std::exchange(followers_, {});
     for (const uint64_t node : Others()) {

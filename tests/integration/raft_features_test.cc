@@ -31,7 +31,7 @@ struct Voter {
     options.peer_suspect_ms = 30000;  // The machine can be busy.
     state.last_log_index = 10 - id;
     EXPECT_TRUE(network.Start(options, {}).ok());
-    network.SetMembers(Lists{{1, 2, 3}});
+    network.SetMembers(Lists{{1, 2, 3}}, 0);
   }
 
   Network::Raft Callbacks() {
@@ -68,7 +68,7 @@ TEST(RaftFeaturesTest, VotersForgetALeaderThatHasStoppedAndTheBestLogCampaigns) 
   // The transport forgets the leader of a group without members.
   for (const NodeId to : {2, 3}) {
     Voter& voter = to == 2 ? best : other;
-    for (const Lists& lists : {Lists{}, Lists{{1, 2, 3}}}) voter.network.SetMembers(lists);
+    for (const Lists& lists : {Lists{}, Lists{{1, 2, 3}}}) voter.network.SetMembers(lists, 0);
     voter.state.leader = 0;
     leader.network.Send(Plain(MessageType::kHeartbeat, 1, to));
   }
@@ -113,16 +113,19 @@ TEST(RaftFeaturesTest, MembersWithoutPortsCallEachOther) {
     std::move(responder).Reply(request);
   };
   ASSERT_TRUE(server.transport()->RegisterEndpoint("echo", echo).ok());
-  server.SetMembers(Lists{{1, 2}});
+  server.SetMembers(Lists{{1, 2}}, 0);
   ASSERT_TRUE(server.Start({}).ok());
   ASSERT_TRUE(client.Start(options[0], {{2, "app://two"}}).ok());
-  client.SetMembers(Lists{{1, 2}});
+  client.SetMembers(Lists{{1, 2}}, 0);
   ASSERT_TRUE(WaitUntil([&] { return SendsOnTestedLink(client.transport()); }));
   const auto answered = std::make_shared<std::atomic<bool>>(false);
   client.transport()->Call(
       2, "echo", "text", absl::InfiniteFuture(),
       [answered](const CallResult& result) { *answered = result.status == CallStatus::kOk; });
-  EXPECT_TRUE(WaitUntil([&] { return answered->load(); }));
+  EXPECT_TRUE(WaitUntil([&] {
+    for (Network* const each : {&server, &client}) each->Deliver();
+    return answered->load();
+  }));
 }
 
 TEST(RaftFeaturesTest, StorageThreadSendsToTheLeaderAndToItsOwnRaft) {

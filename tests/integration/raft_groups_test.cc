@@ -111,7 +111,7 @@ TEST(RaftGroupsTest, NextReplicaOfAGroupGetsNothingThatWasMeantForTheRemovedOne)
   EXPECT_EQ(b.replicas[7].Indexes(), Numbers{4});
 }
 
-TEST(RaftGroupsTest, UnknownReplicaIsCreatedByItsFirstMessageAndCanRespond) {
+TEST(RaftGroupsTest, UnknownReplicaIsCreatedByALeadersFirstHeartbeatAndCanRespond) {
   GroupsNode a(OptionsOf(1), WithReplicaIds());
   Groups::Settings settings = WithReplicaIds();
   settings.threads = 2;
@@ -125,11 +125,60 @@ TEST(RaftGroupsTest, UnknownReplicaIsCreatedByItsFirstMessageAndCanRespond) {
   a.ConnectTo(&b);
   for (const GroupId group : {9, 7}) {
     a.Add(group, 0, /*replica=*/500);  // node_of does not know it.
-    for (const uint64_t index : {1, 2}) a.network.Send(group, Plain(kResponse, 500, 21, index));
+    a.network.Send(group, Plain(MessageType::kHeartbeat, 500, 21, 1));
+    a.network.Send(group, Plain(kResponse, 500, 21, 2));
   }
   ASSERT_TRUE(DeliverUntil({&b}, [&] { return b.replicas[7].Indexes() == Numbers{1, 2}; }));
   b.network.Send(7, Plain(kResponse, 21, 500, 3));
   EXPECT_TRUE(DeliverUntil({&a}, [&] { return a.replicas[7].Indexes() == Numbers{3}; }));
+}
+
+TEST(RaftGroupsTest, NoOtherMessageCreatesAReplicaAndNoneADeletedOne) {
+  GroupsNode a(OptionsOf(1));
+  std::vector<GroupId> asked;
+  Groups::Settings settings;
+  settings.on_unknown_replica = [&](GroupId group, NodeId, const PlainMessage&) {
+    asked.push_back(group);
+  };
+  GroupsNode b(OptionsOf(2), settings);
+  for (const GroupId group : {7, 8, 9}) a.Add(group);
+  b.Add(8);
+  b.network.RemoveGroup(8);
+  a.ConnectTo(&b);
+  for (const MessageType type :
+       {MessageType::kPreVote, MessageType::kVote, MessageType::kVoteResp, MessageType::kApp,
+        MessageType::kAppResp, MessageType::kProp, MessageType::kTimeoutNow, kResponse}) {
+    a.network.Send(7, Plain(type, 1, 2));
+  }
+  PlainMessage heartbeat = Plain(MessageType::kHeartbeat, 1, 2);
+  for (const GroupId group : {8, 9}) a.network.Send(group, heartbeat);
+  heartbeat.commit = 1;
+  a.network.Send(7, heartbeat);
+  ASSERT_TRUE(a.AwaitAcknowledged(2, 11));
+  b.network.Deliver(0);
+  EXPECT_EQ(asked, std::vector<GroupId>{9});
+}
+
+TEST(RaftGroupsTest, ForwardedRequestsReachTheRaftOnlyFromItsMembers) {
+  GroupsNode leader(OptionsOf(1), WithReplicaIds());
+  GroupsNode member(OptionsOf(2), WithReplicaIds());
+  GroupsNode former(OptionsOf(3), WithReplicaIds());
+  for (GroupsNode* const node : {&leader, &member, &former}) node->Add(7, 0, 10 * node->id);
+  leader.network.SetMembers(7, Lists{{10, 20}, {40}}, /*index=*/9);
+  for (GroupsNode* const node : {&member, &former}) {
+    node->ConnectTo(&leader);
+    for (const MessageType type :
+         {MessageType::kProp, MessageType::kReadIndex, MessageType::kTransferLeader}) {
+      for (const uint64_t from : {0, 20, 21, 30, 40}) {
+        node->network.Send(7, Plain(type, from, 10, /*index=*/100 * node->id + from));
+      }
+    }
+    ASSERT_TRUE(node->AwaitAcknowledged(1, 15));
+  }
+  leader.network.Deliver(0);
+  Numbers indexes = leader.replicas[7].Indexes();
+  absl::c_sort(indexes);
+  EXPECT_EQ(indexes, (Numbers{200, 200, 200, 220, 220, 220, 240, 240, 240}));
 }
 
 TEST(RaftGroupsTest, LostNodeIsReportedAsItsReplicaInEachGroup) {
@@ -137,7 +186,7 @@ TEST(RaftGroupsTest, LostNodeIsReportedAsItsReplicaInEachGroup) {
   GroupsNode b(OptionsOf(2), WithReplicaIds());
   for (const GroupId group : {1, 2, 3}) {
     a.Add(group, 0, /*replica=*/10);
-    a.network.SetMembers(group, group == 3 ? Lists{{10}} : Lists{{10, 20 + group}});
+    a.network.SetMembers(group, group == 3 ? Lists{{10}} : Lists{{10, 20 + group}}, 0);
   }
   a.ConnectTo(&b);
   b.network.transport()->Stop(absl::ZeroDuration());
@@ -243,7 +292,7 @@ TEST(RaftGroupsTest, UnknownReplicaIsNotReportedOnTheFormerThreadOfItsGroup) {
   a.Add(8, 0, /*replica=*/10);
   b.Add(8, 0, /*replica=*/20);
   a.ConnectTo(&b);
-  a.network.Send(8, Plain(kResponse, 10, 21));
+  a.network.Send(8, Plain(MessageType::kHeartbeat, 10, 21));
   ASSERT_TRUE(a.AwaitAcknowledged(2, 1));
   ASSERT_TRUE(b.network.MoveGroup(8, 1).ok());
   b.network.Deliver(0);
@@ -253,8 +302,8 @@ TEST(RaftGroupsTest, UnknownReplicaIsNotReportedOnTheFormerThreadOfItsGroup) {
 TEST(RaftGroupsTest, WithoutPeersVotersOnUnknownNodesDoNotLeaveASmallerMajority) {
   GroupsNode a(OptionsOf(1), WithReplicaIds());
   for (const GroupId group : {1, 2}) a.Add(group, 0, /*replica=*/10);
-  a.network.SetMembers(1, Lists{{10, 500, 600}});
-  a.network.SetMembers(2, Lists{{10, 20}});
+  a.network.SetMembers(1, Lists{{10, 500, 600}}, 0);
+  a.network.SetMembers(2, Lists{{10, 20}}, 0);
   const std::vector<VoterSet> sets = a.network.transport()->Describe().voter_sets;
   ASSERT_EQ(sets.size(), 1);
   EXPECT_EQ(sets[0].voters, (Numbers{1, 2}));
@@ -270,7 +319,7 @@ TEST(RaftGroupsTest, WithoutPeersMistakesAreRefusedByName) {
   EXPECT_TRUE(absl::IsInvalidArgument(a.network.AddGroup(2, 0, replica.Callbacks(/*id=*/5))));
   EXPECT_TRUE(absl::IsInvalidArgument(a.network.MoveGroup(1, -1)));
   EXPECT_TRUE(absl::IsNotFound(a.network.MoveGroup(2, 0)));
-  a.network.SetMembers(1, Lists{{1, 2}});
+  a.network.SetMembers(1, Lists{{1, 2}}, 0);
   a.network.RemoveGroup(1);
   EXPECT_TRUE(WaitUntil([&] { return a.network.transport()->Describe().voter_sets.empty(); }));
 }

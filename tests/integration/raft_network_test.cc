@@ -43,7 +43,7 @@ class RaftNetworkClusterTest : public ::testing::Test {
     const NodeId node = options.node_id;
     auto started = std::make_unique<Member>(node, node <= 3 ? StateOf({1, 2, 3}) : StateOf({}));
     ASSERT_TRUE(started->network.Start(options, {}, removed).ok());
-    started->network.SetMembers(started->members());
+    started->network.SetMembers(started->members(), 0);
     for (const auto& [id, other] : members_) Connect(&other->network, id, &started->network, node);
     members_[node] = std::move(started);
   }
@@ -286,7 +286,7 @@ TEST_F(RaftNetworkClusterTest, MemberThatWasDownDuringItsRemovalLearnsOfItAfterR
   members_.clear();
   Member three(3, StateOf({1, 2, 3}));
   ASSERT_TRUE(three.network.Start(OptionsOf(3), {}).ok());
-  three.network.SetMembers(three.members());
+  three.network.SetMembers(three.members(), 0);
   for (const NodeId node : {1, 2}) {
     Start(OptionsOf(node), removed);
     three.network.SetAddress(node, member(node).network.transport()->listen_address());
@@ -462,14 +462,14 @@ TEST(RaftNetworkTest, LastMessagesOfALeaderThatRemovesItselfArrive) {
   Connect(&leader->network, 1, &follower.network, 2);
   Message append = MessageFor(2, Message::APPEND);
   append.add_entries()->set_data(Numbered(100000));
-  leader->network.SetMembers(StateOf({1, 2}));
-  leader->network.SetMembers(StateOf({2}));
+  leader->network.SetMembers(StateOf({1, 2}), 0);
+  leader->network.SetMembers(StateOf({2}), 2);
   for (size_t i = 0; i < kCount; ++i) leader->network.Send(append);
   EXPECT_TRUE(follower.AwaitMessages(kCount));
   leader->network.Deliver();
   EXPECT_EQ(leader->removals, 0);
-  follower.network.SetMembers(StateOf({1, 2}));
-  follower.network.SetMembers(StateOf({2}));
+  follower.network.SetMembers(StateOf({1, 2}), 0);
+  follower.network.SetMembers(StateOf({2}), 2);
   EXPECT_TRUE(leader->DeliverUntil([&] { return leader->removals == 1; }));
 }
 
@@ -794,13 +794,13 @@ TEST(RaftNetworkTest, OnlyARaftWithoutAnEventLoopSharesThatOfTheTransport) {
 
 TEST(RaftNetworkTest, ConfStateWithAnUnknownListRemovesNobodyUntilThatIsEmpty) {
   Recorder<Message> a(OptionsOf(1));
-  a.network.SetMembers(StateOf({1, 2, 3}));
+  a.network.SetMembers(StateOf({1, 2, 3}), 0);
   auto joint = StateOf({1, 4, 5});
   for (const NodeId node : {1, 2, 3}) joint.mutable_unknown_fields()->AddVarint(15, node);
-  a.network.SetMembers(joint);
+  a.network.SetMembers(joint, 2);
   EXPECT_EQ(a.network.removed(), std::set<NodeId>{});
   EXPECT_EQ(a.LinesWith("removes no member"), 1);
-  a.network.SetMembers(StateOf({1, 4, 5}));
+  a.network.SetMembers(StateOf({1, 4, 5}), 3);
   EXPECT_EQ(a.network.removed(), (std::set<NodeId>{2, 3}));
 }
 

@@ -3,7 +3,6 @@
 #include <gtest/gtest.h>
 
 #include <cstdint>
-#include <set>
 #include <vector>
 
 #include "adapters/raft_network/raft_groups.h"
@@ -21,8 +20,9 @@ class RaftRemovalsTest : public ::testing::Test {
     for (GroupsNode* const node : {&a_, &b_, &c_}) node->Add(kGroup);
   }
 
-  static void Apply(GroupsNode* node, const std::vector<Lists>& history) {
-    for (const Lists& lists : history) node->network.SetMembers(kGroup, lists);
+  // The states have the indexes from `index` on.
+  static void Apply(GroupsNode* node, const std::vector<Lists>& history, uint64_t index = 10) {
+    for (const Lists& lists : history) node->network.SetMembers(kGroup, lists, index++);
   }
 
   void ConnectAll() {
@@ -56,17 +56,16 @@ TEST_F(RaftRemovalsTest, ReplicaVotesUntilAMajorityKnowsAndItsNodeStays) {
   ExpectToKeepAsking();
   for (const NodeId to : {1, 2}) c_.network.Send(kGroup, Plain(MessageType::kVoteResp, 3, to));
   EXPECT_TRUE(DeliverUntil({&b_}, [&] { return b_.replicas[kGroup].messages.size() == 1; }));
-  Apply(&b_, {{{1, 2}}});
+  Apply(&b_, {{{1, 2}}}, 11);
   ASSERT_TRUE(AwaitRemoval());
   for (GroupsNode* const node : {&a_, &c_}) node->Add(/*group=*/8);
   c_.network.Send(8, Plain(MessageType::kHeartbeatResp, 3, 1));
   EXPECT_TRUE(DeliverUntil({&a_}, [&] { return a_.replicas[8].messages.size() == 1; }));
   EXPECT_TRUE(a_.replicas[kGroup].messages.empty());
-  EXPECT_EQ(a_.network.removed_replicas(kGroup), std::set<uint64_t>{3});
 }
 
 TEST_F(RaftRemovalsTest, VoterThatReplaysTheTimeBeforeTheReplicaDoesNotEndIt) {
-  Apply(&c_, {{{1, 3}}, {{1, 2}, {}, {1, 3}}, {{1, 2}}});
+  Apply(&c_, {{{1, 3}}, {{1, 2}, {}, {1, 3}}, {{1, 2}}}, 11);
   Apply(&a_, {{{1}}});
   ConnectAll();
   ExpectToKeepAsking();
@@ -77,16 +76,13 @@ TEST_F(RaftRemovalsTest, VoterThatReplaysTheSameVotersDoesNotEndIt) {
   Apply(&a_, {{{1}}});
   ConnectAll();
   ExpectToKeepAsking();
-  Apply(&a_, {{{1, 3}}, {{1}}});
+  Apply(&a_, {{{1, 3}}, {{1}}}, 11);
   EXPECT_TRUE(AwaitRemoval());
 }
 
 TEST_F(RaftRemovalsTest, VoterThatWasDownAsksTheVotersThatItDidNotKnow) {
   Apply(&c_, {{{1, 3}}});
-  for (GroupsNode* const node : {&a_, &b_}) {
-    Apply(node, {{{1, 2}}});
-    node->network.RemoveReplicas(kGroup, {3});
-  }
+  for (GroupsNode* const node : {&a_, &b_}) Apply(node, {{{1, 2}}}, 20);
   ConnectAll();
   Campaign(1);
   EXPECT_TRUE(AwaitRemoval());
@@ -94,19 +90,51 @@ TEST_F(RaftRemovalsTest, VoterThatWasDownAsksTheVotersThatItDidNotKnow) {
 
 TEST_F(RaftRemovalsTest, LearnerThatWasDownAsks) {
   Apply(&c_, {{{1}, {3}}});
-  Apply(&a_, {{{1}}});
-  a_.network.RemoveReplicas(kGroup, {3});
+  Apply(&a_, {{{1}}}, 20);
   ConnectAll();
   EXPECT_TRUE(AwaitRemoval());
 }
 
 TEST_F(RaftRemovalsTest, ReplicaThatRestartsAfterApplyingItsRemovalAsks) {
-  for (GroupsNode* const node : {&a_, &c_}) {
-    Apply(node, {{{1}}});
-    node->network.RemoveReplicas(kGroup, {3});
-  }
+  Apply(&a_, {{{1, 3}}, {{1}}});
+  Apply(&c_, {{{1}}}, 11);
   ConnectAll();
   EXPECT_TRUE(AwaitRemoval());
+}
+
+TEST_F(RaftRemovalsTest, ReplicaThatHasAppliedItsRemovalEndsAlthoughTheVotersHaveRestarted) {
+  Apply(&c_, {{{1, 3}}, {{1}}});
+  Apply(&a_, {{{1}}}, 11);
+  ConnectAll();
+  EXPECT_TRUE(AwaitRemoval());
+}
+
+TEST_F(RaftRemovalsTest, VoterThatReplaysOlderStatesAfterItsLatestOneEndsNobody) {
+  Apply(&c_, {{{1, 2, 3}}}, 12);
+  for (GroupsNode* const node : {&a_, &b_}) {
+    Apply(node, {{{1, 2, 3}}}, 12);
+    Apply(node, {{{1}}, {{1, 2}}});
+  }
+  ConnectAll();
+  for (const NodeId to : {1, 2}) Campaign(to);
+  EXPECT_TRUE(DeliverUntil({&a_, &b_}, [&] {
+    return a_.replicas[kGroup].messages.size() + b_.replicas[kGroup].messages.size() == 2;
+  }));
+  c_.network.Deliver(0);
+  EXPECT_EQ(PeerOf(c_.network.transport(), 1).calls_received, 0);
+  EXPECT_EQ(c_.replicas[kGroup].removals, 0);
+}
+
+TEST_F(RaftRemovalsTest, ReplicaThatJoinsWithTheFutureMembersIsNotEndedByVotersThatLackIt) {
+  Apply(&c_, {{{1, 3}}}, 0);
+  Apply(&a_, {{{1}}}, 50);
+  ConnectAll();
+  Campaign(1);
+  EXPECT_TRUE(
+      DeliverUntil({&a_}, [&] { return PeerOf(c_.network.transport(), 1).calls_received == 1; }));
+  c_.network.Deliver(0);
+  EXPECT_EQ(c_.replicas[kGroup].removals, 0);
+  EXPECT_EQ(a_.replicas[kGroup].messages.size(), 1);
 }
 
 }  // namespace

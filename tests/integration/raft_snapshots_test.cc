@@ -109,6 +109,26 @@ TEST_F(RaftSnapshotsTest, FileThatTheRaftIgnoresIsRemoved) {
   ExpectFailureThatLeavesNothing();
 }
 
+TEST_F(RaftSnapshotsTest, DirectoryWhoseDoneIsDroppedIsRemoved) {
+  Begin();
+  ASSERT_TRUE(AwaitFiles());
+  done_ = nullptr;
+  ExpectFailureThatLeavesNothing();
+}
+
+TEST_F(RaftSnapshotsTest, DirectoryThatChangesWhileItsFollowerIsAwayFails) {
+  a_ = std::make_unique<GroupsNode>(OptionsOf(1));
+  b_ = std::make_unique<GroupsNode>(OptionsOf(2));
+  ASSERT_TRUE(a_->network.AddGroup(kShard, 0, sender_).ok());
+  ASSERT_TRUE(b_->network.AddGroup(kShard, 0, receiver_).ok());
+  ASSERT_TRUE(a_->network.transport()->SetPeerOnDemand(2, {}).ok());
+  a_->network.Send(kShard, snapshot_);
+  source_.Write("tree/CURRENT", "later");
+  a_->ConnectTo(b_.get());
+  ExpectFailureThatLeavesNothing();
+  EXPECT_TRUE(follower_.messages.empty());
+}
+
 TEST_F(RaftSnapshotsTest, DirectoryContinuesAfterTheStreamWasLost) {
   Begin(/*bytes_per_s=*/2 << 20);
   Transport* const transport = a_->network.transport();

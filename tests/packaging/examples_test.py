@@ -317,7 +317,7 @@ class ExamplesTest(unittest.TestCase):
             #include "hawser/adapters/raft_network/raft_network.h"
             hawser::RaftNetwork<toy::Message> network({});
             struct Lists { std::vector<uint64_t> voters, votersOutgoing; };
-            void Apply() { network.SetMembers(Lists()); }"""
+            void Apply() { network.SetMembers(Lists(), 0); }"""
         flags = self.flags_of("--cflags", "hawser-raft-network")
         result = subprocess.run([*CXX, "-fsyntax-only", "-xc++", "-", *flags], input=source,
                                 capture_output=True, text=True, check=False)

@@ -33,8 +33,8 @@ void HandleLoss(Transport* transport, Replica<Message>* replica, const LeaderLos
   const RaftState state = replica->raft().state();
   if (state.term != loss.term) return;
   replica->leader.is_reported = false;
-  const bool is_joint =
-      replica->With([](SharedState& shared) { return !shared.lists.voters_outgoing.empty(); });
+  const bool is_joint = replica->With(
+      [](SharedState& shared) { return !shared.members.lists().voters_outgoing.empty(); });
   if (!is_joint && transport->ConfirmLoss(loss, {state.last_log_term, state.last_log_index})) {
     replica->raft().forget_leader();
   }

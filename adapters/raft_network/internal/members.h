@@ -7,11 +7,14 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <iterator>
 #include <map>
+#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
 
+#include "absl/algorithm/container.h"
 #include "absl/functional/function_ref.h"
 #include "adapters/raft_network/internal/conf_state.h"
 #include "transport/election.h"
@@ -57,31 +60,67 @@ inline bool MajorityKnows(const std::vector<uint64_t>& voters, uint64_t self,
          remaining.size();
 }
 
-// Compares each ConfState of a replica with the previous one. Not thread-safe.
-class Departures {
+struct MemberChange {
+  std::vector<uint64_t> departed;  // These have left all lists.
+  std::vector<uint64_t> returned;  // These are listed, although they have left before.
+};
+
+// Keeps the latest ConfState of one replica, and what its states prove. Not thread-safe.
+//
+// An id never returns to a group. So a replica was removed if the state at some index of the log
+// lists it, and the state at a later index does not.
+class Membership {
  public:
-  // Takes the next ConfState of the replica `self`, and returns the ids that have left all its
-  // lists.
-  std::vector<uint64_t> Update(uint64_t self, const Configuration& lists) {
-    const std::set<uint64_t> before = std::exchange(members_, IdsOf(lists));
-    const bool was_joint = std::exchange(joint_, !lists.voters_outgoing.empty());
+  explicit Membership(uint64_t self) : self_(self) {}
+
+  // Takes the state at `index`, unless an earlier call had a higher index. A state that is not
+  // whole has lists that Hawser cannot read, and so proves the absence of nobody.
+  std::optional<MemberChange> Update(const Configuration& lists, uint64_t index, bool is_whole) {
+    if (index < index_) return std::nullopt;
+    const bool is_later = std::exchange(index_, index) < index;
+    lists_ = lists;
+    is_whole_ = is_whole;
+    const std::set<uint64_t> ids = IdsOf(lists);
+    if (ids.count(self_) != 0) listed_index_ = index;
+    MemberChange change;
+    if (!is_whole) return change;
+    const std::set<uint64_t> before = std::exchange(whole_ids_, ids);
+    // etcd-raft's Bootstrap writes an entry for each first member, and applies them one by one.
+    const bool begins_log = index == 1 && ids.size() == 1;
     // A replica that is joining replays a history in which it had no part.
-    if (before.count(self) == 0) return {};
-    // No change leaves no member, and only a joint one takes several away: learners when it begins,
-    // and voters when it ends. A snapshot has at least its sender and its receiver. So the Raft has
-    // gone back to the beginning of its log.
-    const bool loses_several = members_.size() == 1 && before.size() > 2;
-    if (members_.empty() || (loses_several && !was_joint && !joint_)) return {};
-    std::vector<uint64_t> departed;
-    for (const uint64_t id : before) {
-      if (members_.count(id) == 0) departed.push_back(id);
+    if (is_later && !begins_log && !ids.empty() && before.count(self_) != 0) {
+      absl::c_set_difference(before, ids, std::back_inserter(change.departed));
+      departed_.insert(change.departed.begin(), change.departed.end());
     }
-    return departed;
+    const auto has_left = [this](uint64_t id) { return HasLeft(id); };
+    absl::c_copy_if(ids, std::back_inserter(change.returned), has_left);
+    return change;
   }
 
+  const Configuration& lists() const { return lists_; }
+  uint64_t index() const { return index_; }
+
+  // Returns true if the latest state is whole and has members.
+  bool IsKnown() const { return is_whole_ && !whole_ids_.empty(); }
+
+  // Returns true if the latest state is known and lacks `id`, which a later one can still add.
+  bool Lacks(uint64_t id) const { return IsKnown() && whole_ids_.count(id) == 0; }
+
+  // Returns true if `id` has left between two states of this object.
+  bool HasLeft(uint64_t id) const { return departed_.count(id) != 0; }
+
+  // Returns true if this replica was removed, given that the state at `index` lacks it. The state
+  // at the index 0 is no proof, because a replica that joins can begin with a state of the future.
+  bool IsRemovedAt(uint64_t index) const { return listed_index_ != 0 && listed_index_ < index; }
+
  private:
-  std::set<uint64_t> members_;
-  bool joint_ = false;
+  const uint64_t self_;
+  Configuration lists_;
+  uint64_t index_ = 0;
+  bool is_whole_ = true;
+  std::set<uint64_t> whole_ids_;  // Those of the latest state that was whole.
+  std::set<uint64_t> departed_;   // Can contain `self_`.
+  uint64_t listed_index_ = 0;     // That of the latest state that has listed `self_`.
 };
 
 }  // namespace hawser::raft_network_internal

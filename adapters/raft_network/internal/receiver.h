@@ -17,6 +17,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "adapters/raft_network/internal/conversion.h"
+#include "adapters/raft_network/internal/deleted_replicas.h"
 #include "adapters/raft_network/internal/elections.h"
 #include "adapters/raft_network/internal/inbox.h"
 #include "adapters/raft_network/internal/removals.h"
@@ -48,6 +49,11 @@ class Receiver {
 
   // Must be called before the transport is destroyed.
   void Close() { snapshots_.Close(); }
+
+  // Keeps messages from creating a replica again. Any thread can call it.
+  void OnDeleted(const Replica<Message>& replica) {
+    if (on_unknown_) deleted_.Add(replica.group(), replica.id());
+  }
 
   // Only `thread` may call this method.
   void Deliver(int thread, std::chrono::nanoseconds patience) {
@@ -178,7 +184,7 @@ class Receiver {
     auto replica = inboxes().Find(arrival.group);
     // The group can have moved since the message has arrived.
     if (inboxes().ThreadOf(arrival.group, replica.get()) != thread) return;
-    if (replica == nullptr || !replica->Accepts(view.to)) {
+    if ((replica == nullptr || !replica->Accepts(view.to)) && MayCreate(arrival.group, view)) {
       on_unknown_(arrival.group, arrival.from, message);
       replica = inboxes().Find(arrival.group);
     }
@@ -187,12 +193,38 @@ class Receiver {
     }
   }
 
-  void Step(Replica<Message>* replica, NodeId from, const MessageView& view, Message&& message) {
-    if (!replica->OnMessage(from, view.from, view.type)) {
-      const bool campaigns = view.type == MessageType::kVote || view.type == MessageType::kPreVote;
-      if (campaigns) parts_.notices->Notify(replica, view.from, from);
-      return;
+  // A heartbeat has the commit index 0 only if its receiver has confirmed nothing to that leader.
+  // With any other message, a former member could bring deleted replicas back, and lead them.
+  bool MayCreate(GroupId group, const MessageView& view) {
+    if (view.type != MessageType::kHeartbeat) return false;
+    if (view.commit == 0 && !deleted_.Contains(group, view.to)) return true;
+    parts_.warnings->Repeat(
+        "not created", absl::StrCat("the heartbeats of ", MemberName(group, view.from),
+                                    " do not create its replica ", view.to,
+                                    ", because that has existed before; a new one needs a new id"));
+    return false;
+  }
+
+  // Returns false if the Raft must not get the message.
+  bool Admit(Replica<Message>* replica, NodeId from, const MessageView& view) {
+    if (view.type == MessageType::kProp || view.type == MessageType::kReadIndex ||
+        view.type == MessageType::kTransferLeader) {
+      if (replica->IsOfMembers(from, view.from)) return true;
+      parts_.warnings->Repeat(
+          "no member", absl::StrCat("a request of ", MemberName(replica->group(), view.from),
+                                    " that node ", from,
+                                    " has forwarded is dropped, because the ConfState lacks one "
+                                    "of them"));
+      return false;
     }
+    if (view.type == MessageType::kVote || view.type == MessageType::kPreVote) {
+      parts_.notices->Notify(replica, view.from, from);
+    }
+    return replica->OnMessage(from, view.from);
+  }
+
+  void Step(Replica<Message>* replica, NodeId from, const MessageView& view, Message&& message) {
+    if (!Admit(replica, from, view)) return;
     const int thread = replica->thread();
     replica->raft().step(std::move(message));
     AfterStep(thread, replica, from, view);
@@ -200,7 +232,7 @@ class Receiver {
 
   void StepSnapshot(Replica<Message>* replica, NodeId from, const MessageView& view,
                     Message message, std::string path, ContentWriter::Done done) {
-    if (!replica->OnMessage(from, view.from, view.type)) {
+    if (!replica->OnMessage(from, view.from)) {
       return std::move(done)(absl::FailedPreconditionError("the sender has left the group"));
     }
     const int thread = replica->thread();
@@ -269,6 +301,7 @@ class Receiver {
 
   const Parts parts_;
   const OnUnknown on_unknown_;
+  DeletedReplicas deleted_;
   // For each thread, the snapshots that its last call of Deliver has passed to `step`.
   std::vector<std::vector<ContentWriter::Done>> installed_;
   ReceivedSnapshots<Message, Fields> snapshots_{

@@ -38,8 +38,9 @@ void ReportRemoval(Inboxes<Message>* inboxes, Replica<Message>* replica) {
 }
 
 // A member sends a notice when it applies the removal, when the removed replica asks for a vote,
-// and after a question. A replica asks when it knows of its removal, or is a learner that has heard
-// nothing for 5 s, because a learner never asks for votes.
+// and after a question. A member that has not seen the removal, for example because it has
+// restarted, sends the index of its state instead, and the replica decides. A replica asks when it
+// knows of its removal, or if it never asks for votes and has heard nothing for 5 s.
 //
 // Each RaftGroups owns one. Thread-safe.
 template <typename Message>
@@ -54,14 +55,22 @@ class RemovalNotices {
     transport_ = transport;
     absl::Status status = Register(kQuestion, &RemovalNotices::OnQuestion);
     status.Update(Register(kNotice, &RemovalNotices::OnNotice));
+    status.Update(Register(kAbsence, &RemovalNotices::OnAbsence));
     return status;
   }
 
-  // Notifies the replica `removed` on `node`, unless the group of `replica` still lists it.
-  void Notify(Replica<Message>* replica, uint64_t removed, NodeId node) {
-    const Configuration lists = replica->With([](SharedState& state) { return state.lists; });
-    if (lists.voters.empty() || IdsOf(lists).count(removed) != 0) return;
-    Call(kNotice, replica, removed, node, lists.voters);
+  // Notifies the replica `other` on `node` if the ConfState of `replica` lacks it.
+  void Notify(Replica<Message>* replica, uint64_t other, NodeId node) {
+    Ids numbers;
+    const char* const endpoint = replica->With([&](SharedState& state) -> const char* {
+      const Membership& members = state.members;
+      if (!members.Lacks(other)) return nullptr;
+      numbers = members.lists().voters;
+      if (members.HasLeft(other)) return kNotice;
+      numbers.insert(numbers.begin(), members.index());
+      return kAbsence;
+    });
+    if (endpoint != nullptr) Call(endpoint, replica, other, node, std::move(numbers));
   }
 
   // Makes AskIfDue look at `replica` for as long as it can have a reason to ask.
@@ -79,7 +88,7 @@ class RemovalNotices {
     if (!has_watched_.load(std::memory_order_relaxed)) return;
     for (const Shared& replica : TakeDue()) {
       const Ids voters = replica->With([](SharedState& state) {
-        return state.notified_voters.empty() ? state.lists.voters : state.notified_voters;
+        return state.notified_voters.empty() ? state.members.lists().voters : state.notified_voters;
       });
       for (const uint64_t voter : voters) {
         Call(kQuestion, replica.get(), voter, replica->NodeOfReplica(voter), {});
@@ -89,17 +98,19 @@ class RemovalNotices {
 
  private:
   using Ids = std::vector<uint64_t>;
-  using Handler = void (RemovalNotices::*)(const Shared&, NodeId, uint64_t from, const Ids& voters);
+  using Handler = void (RemovalNotices::*)(const Shared&, NodeId, uint64_t from, const Ids& rest);
 
   static constexpr char kQuestion[] = "raft_groups/question";
   static constexpr char kNotice[] = "raft_groups/notice";
+  static constexpr char kAbsence[] = "raft_groups/absence";
   static constexpr std::chrono::milliseconds kPause{500};
   static constexpr uint64_t kSilentPauses = 10;
   // Leaves most of Options::calls_max to the application.
   static constexpr size_t kAskingMax = 256;
   static constexpr size_t kRequestBytesMax = 1 << 16;
 
-  // A request is "GROUP TO FROM", and a notice goes on with the voters.
+  // A request is "GROUP TO FROM". A notice goes on with the voters, and an absence with the index
+  // and the voters.
   absl::Status Register(absl::string_view endpoint, Handler handler) {
     EndpointOptions options;
     options.provisional = true;  // The node of a removed replica need not know the present voters.
@@ -160,11 +171,15 @@ class RemovalNotices {
     return due;
   }
 
-  // The lists say nothing: a voter that replays its log can lack the sender because that has not
-  // been added yet.
   void OnQuestion(const Shared& replica, NodeId node, uint64_t sender, const Ids&) {
-    const auto knows = [sender](SharedState& state) { return state.departed.count(sender) != 0; };
-    if (replica->With(knows)) Notify(replica.get(), sender, node);
+    Notify(replica.get(), sender, node);
+  }
+
+  // A voter that replays its log can lack this replica because that has not been added yet.
+  void OnAbsence(const Shared& replica, NodeId node, uint64_t sender, const Ids& rest) {
+    const auto is_proof = [&](SharedState& state) { return state.members.IsRemovedAt(rest[0]); };
+    if (rest.empty() || !replica->With(is_proof)) return;
+    OnNotice(replica, node, sender, {rest.begin() + 1, rest.end()});
   }
 
   // The sender's voters decide, because a replica that was down knows only former ones.

@@ -59,38 +59,22 @@ absl::Status CheckCallbacks(const RaftCallbacks<Message>& raft, const Options& o
   return absl::OkStatus();
 }
 
-struct MemberChange {
-  std::vector<uint64_t> departed;  // These have left all lists.
-  std::vector<uint64_t> returned;  // These are listed, although they have left before.
-};
-
 // The state of a replica that several threads use.
 struct SharedState {
-  // Takes the next ConfState of the replica `self`. Unless it `is_whole`, it removes nobody.
-  MemberChange Update(uint64_t self, const Configuration& next, bool is_whole) {
-    MemberChange change;
-    lists = next;
-    if (!is_whole) return change;
-    change.departed = departures.Update(self, next);
-    departed.insert(change.departed.begin(), change.departed.end());
-    for (const uint64_t id : IdsOf(next)) {
-      if (departed.count(id) != 0) change.returned.push_back(id);
-    }
-    return change;
-  }
+  explicit SharedState(uint64_t self) : members(self) {}
 
-  bool IsLeaving(uint64_t self) const { return departed.count(self) != 0 || !knowing.empty(); }
-  // Returns true if the replica can have to ask whether it was removed.
+  bool IsLeaving(uint64_t self) const { return members.HasLeft(self) || !knowing.empty(); }
+  // Returns true if the replica can have to ask whether it was removed, because it asks for no
+  // votes.
   bool MayAsk(uint64_t self) const {
-    return !removal_reported && (IsLeaving(self) || absl::c_linear_search(lists.learners, self));
+    return !removal_reported && (IsLeaving(self) || members.Lacks(self) ||
+                                 absl::c_linear_search(members.lists().learners, self));
   }
 
   bool is_closed = false;  // The application has removed the replica from the network.
-  Configuration lists;
-  bool lacks_nodes = false;  // The transport has no members of the group.
-  Departures departures;
-  std::set<uint64_t> departed;  // Can contain the replica itself.
-  std::set<uint64_t> knowing;   // The voters that have reported the removal of this replica.
+  Membership members;
+  bool lacks_nodes = false;    // The transport has no members of the group.
+  std::set<uint64_t> knowing;  // The voters that have reported the removal of this replica.
   std::vector<uint64_t> notified_voters;  // Those of the latest such report.
   bool is_watched = false;                // By RemovalNotices.
   uint64_t silent_pauses = 0;             // How often it has looked since the last message.
@@ -146,7 +130,8 @@ class Replica {
 
   // Returns the members of the group that are on `node`.
   std::vector<uint64_t> ReplicasOn(NodeId node) {
-    const std::set<uint64_t> ids = With([](SharedState& state) { return IdsOf(state.lists); });
+    const std::set<uint64_t> ids =
+        With([](SharedState& state) { return IdsOf(state.members.lists()); });
     if (ids.empty() && !*node_of_) return {node};
     std::vector<uint64_t> replicas;
     for (const uint64_t id : ids) {
@@ -155,16 +140,26 @@ class Replica {
     return replicas;
   }
 
-  // Takes each message before the Raft does. Returns false if its sender has left the group.
-  bool OnMessage(NodeId node, uint64_t sender, MessageType type) {
-    const bool is_forwarded = type == MessageType::kProp || type == MessageType::kReadIndex ||
-                              type == MessageType::kTransferLeader;
-    return is_forwarded || With([&](SharedState& state) {
-             if (state.senders.size() >= kSendersMax) state.senders.clear();
-             if (*node_of_) state.senders[sender] = node;
-             state.silent_pauses = 0;
-             return state.departed.count(sender) == 0;
-           });
+  // Takes each message before the Raft does, except a forwarded request. Returns false if its
+  // sender has left the group.
+  bool OnMessage(NodeId node, uint64_t sender) {
+    return With([&](SharedState& state) {
+      if (state.senders.size() >= kSendersMax) state.senders.clear();
+      if (*node_of_) state.senders[sender] = node;
+      state.silent_pauses = 0;
+      return !state.members.HasLeft(sender);
+    });
+  }
+
+  // Returns true unless the ConfState lacks a replica behind a forwarded request. `named` is its
+  // `from`: the replica of the client, or the one that shall lead. It has come from `node`.
+  bool IsOfMembers(NodeId node, uint64_t named) {
+    const auto [is_known, is_lacking] = With([named](SharedState& state) {
+      return std::pair(state.members.IsKnown(), state.members.Lacks(named));
+    });
+    if (!is_known) return true;
+    if (named != 0 && is_lacking) return false;
+    return (named != 0 && NodeOfReplica(named) == node) || !ReplicasOn(node).empty();
   }
 
   WatchedLeader leader;
@@ -179,7 +174,7 @@ class Replica {
   const NodeOf* const node_of_;
   std::atomic<int> thread_;
   std::mutex mutex_;
-  SharedState shared_;
+  SharedState shared_{id_};
 };
 
 }  // namespace hawser::raft_network_internal

@@ -204,7 +204,7 @@ class ReceivedSnapshots {
   // Takes the term of the new leader, because the Raft would ignore a snapshot of the former one.
   static void Resume(Replica<Message>* replica, NodeId from, const MessageView& view) {
     const auto snapshot = std::static_pointer_cast<Snapshot>(replica->incoming_snapshot.lock());
-    if (snapshot != nullptr) snapshot->SetMessage(from, view);
+    if (snapshot != nullptr && snapshot->numbers.to == view.to) snapshot->SetSender(from, view);
   }
 
  private:
@@ -224,6 +224,16 @@ class ReceivedSnapshots {
       further = std::move(arrived);
       message = *std::move(begun);
       return true;
+    }
+
+    // Takes only the sender and the term of `view`.
+    void SetSender(NodeId node, const MessageView& view) {
+      std::vector<EntryView> entries;
+      MessageView own = Fields::ViewOf(message, &entries);
+      from = node;
+      own.from = numbers.from = view.from;
+      own.term = numbers.term = view.term;
+      message = Fields::CopyOf(own);
     }
 
     NodeId from = 0;

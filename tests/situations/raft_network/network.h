@@ -36,7 +36,8 @@ class Network {
   virtual void RemoveGroup(GroupId group) = 0;
   virtual void MoveGroup(GroupId group, int thread) = 0;
   virtual void Start(const std::map<NodeId, std::string>& addresses) = 0;
-  virtual void SetMembers(GroupId group, const ConfState& members, const Roster& roster) = 0;
+  virtual void SetMembers(GroupId group, const ConfState& members, uint64_t index,
+                          const Roster& roster) = 0;
   virtual void Send(Readies readies) = 0;
   virtual void Deliver(int thread, std::chrono::nanoseconds patience) = 0;
   virtual void Wake(int thread) = 0;
@@ -58,14 +59,12 @@ class NetworkOfGroups final : public Network {
   void Start(const std::map<NodeId, std::string>& addresses) override {
     Require(network_.Start(addresses));
   }
-  void SetMembers(GroupId group, const ConfState& members, const Roster& roster) override {
+  void SetMembers(GroupId group, const ConfState& members, uint64_t index,
+                  const Roster& roster) override {
     for (const uint64_t id : VotersOf(members)) {
       network_.SetAddress(NodeOf(id), roster.addresses.at(NodeOf(id)));
     }
-    network_.SetMembers(group, members);
-    for (const NodeId node : roster.departed) {
-      network_.RemoveReplicas(group, {ReplicaOf(group, node)});
-    }
+    network_.SetMembers(group, members, index);
   }
   void Send(Readies readies) override { network_.SendBatch(std::move(readies)); }
   void Deliver(int thread, std::chrono::nanoseconds patience) override {
@@ -91,11 +90,12 @@ class NetworkOfOneGroup final : public Network {
   void Start(const std::map<NodeId, std::string>& addresses) override {
     Require(network_->Start(addresses));
   }
-  void SetMembers(GroupId, const ConfState& members, const Roster& roster) override {
+  void SetMembers(GroupId, const ConfState& members, uint64_t index,
+                  const Roster& roster) override {
     for (const uint64_t id : VotersOf(members)) network_->SetAddress(id, roster.addresses.at(id));
     // A snapshot can be the only trace of a member. This one learns of its removal from the others.
     if (roster.departed.count(options_.node_id) == 0) network_->RemoveNodes(roster.departed);
-    network_->SetMembers(members);
+    network_->SetMembers(members, index);
   }
   void Send(Readies readies) override {
     for (auto& [group, messages] : readies) network_->Send(std::move(messages));

@@ -215,7 +215,7 @@ class Replica {
   void SetMembers(const ConfState& members) {
     for (const NodeId node : roster_.departed) Report("departure", node, members.voters.size());
     raft_.SetMembers(members);
-    network_->SetMembers(group_, members, roster_);
+    network_->SetMembers(group_, members, raft_.applied, roster_);
     const std::lock_guard<std::mutex> lock(mutex_);
     view_.roster = roster_;
     view_.is_joint = !members.voters_outgoing.empty();
