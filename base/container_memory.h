@@ -12,6 +12,10 @@ namespace hawser {
 // machine if that is less. Reads /proc and /sys below `root`.
 uint64_t ContainerMemoryBytes(const std::string& root = "");
 
+// Returns true if the machine and each of the process's cgroups have `bytes` bytes free now. Caches
+// that the kernel can reclaim count as free, and swap does not. Reads /proc and /sys below `root`.
+bool ContainerHasRoom(uint64_t bytes, const std::string& root = "");
+
 }  // namespace hawser
 
 #endif  // HAWSER_BASE_CONTAINER_MEMORY_H_

@@ -12,6 +12,7 @@
 #include <new>
 #include <vector>
 
+#include "base/container_memory.h"
 #include "base/monotonic.h"
 #include "base/mutex.h"
 
@@ -92,6 +93,63 @@ class IdleBlocks {
   std::atomic<size_t> bytes_{0};                    // Changed only with mu_.
 };
 
+// The blocks from kCheckedBytesMin on that are in use. The kernel counts a page only when it is
+// filled, which for a received message can be much later. The process has one instance.
+class GrantedBlocks {
+ public:
+  static GrantedBlocks& All() {
+    static auto* const blocks = new GrantedBlocks;
+    return *blocks;
+  }
+
+  void Add(void* memory, size_t bytes) {
+    if (bytes < kCheckedBytesMin) return;
+    MutexLock lock(&mu_);
+    blocks_.push_back({memory, bytes});
+  }
+  void Remove(void* memory, size_t bytes) {
+    if (bytes < kCheckedBytesMin) return;
+    MutexLock lock(&mu_);
+    blocks_.erase(std::find_if(blocks_.begin(), blocks_.end(),
+                               [memory](const Block& block) { return block.memory == memory; }));
+  }
+  std::vector<Block> List() {
+    MutexLock lock(&mu_);
+    return blocks_;
+  }
+
+ private:
+  Mutex mu_;
+  std::vector<Block> blocks_ ABSL_GUARDED_BY(mu_);
+};
+
+// Returns the size of the pages of `block` that are not in memory, or 0 if it has been unmapped.
+size_t UnfilledBytes(const Block& block) {
+  const auto page_bytes = static_cast<size_t>(getpagesize());
+  std::vector<unsigned char> pages((block.bytes + page_bytes - 1) / page_bytes);
+  if (mincore(block.memory, block.bytes, pages.data()) != 0) return 0;
+  return page_bytes *
+         std::count_if(pages.begin(), pages.end(), [](int page) { return !(page & 1); });
+}
+
+// Returns true if there is free memory for `bytes`, kHeadroomBytes, and the rest of all granted
+// blocks. Frees the idle blocks if memory is short.
+bool LeavesFreeMemory(size_t bytes) {
+  try {
+    const std::vector<Block> granted = GrantedBlocks::All().List();
+    uint64_t at_most = bytes + kHeadroomBytes;
+    for (const Block& block : granted) at_most += block.bytes;
+    if (ContainerHasRoom(at_most)) return true;
+    uint64_t needed = bytes + kHeadroomBytes;
+    for (const Block& block : granted) needed += UnfilledBytes(block);
+    if (ContainerHasRoom(needed)) return true;
+    ReleaseIdleBlocks(/*idle_ns=*/0);
+    return ContainerHasRoom(needed);
+  } catch (const std::bad_alloc&) {
+    return false;
+  }
+}
+
 // Returns the address space that the process uses, or 0 if that is unknown. Allocates no memory.
 size_t MappedBytes() {
   const int fd = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
@@ -117,6 +175,26 @@ void* Remap(void* memory, size_t bytes, size_t new_bytes) {
   return resized == MAP_FAILED ? nullptr : resized;
 }
 
+// Returns an idle or a new mapping of `bytes` bytes, or nullptr.
+void* MapLargeBlock(size_t bytes) {
+  if (const Block idle = IdleBlocks::Large().TakeClosest(bytes); idle.memory != nullptr) {
+    if (idle.bytes == bytes) return idle.memory;
+    // The block keeps its pages, and nothing is copied.
+    if (void* const resized = Remap(idle.memory, idle.bytes, bytes)) return resized;
+    munmap(idle.memory, idle.bytes);
+  }
+  return MapMemory(bytes);
+}
+
+void* GrowLargeBlock(void* block, size_t bytes, size_t new_bytes) {
+  if (!CanFillMemory(bytes, new_bytes)) return nullptr;
+  // After Remap, another thread can get the old address.
+  GrantedBlocks::All().Remove(block, bytes);
+  void* const grown = Remap(block, bytes, new_bytes);
+  GrantedBlocks::All().Add(grown != nullptr ? grown : block, grown != nullptr ? new_bytes : bytes);
+  return grown;
+}
+
 }  // namespace
 
 void* MapMemory(size_t bytes) {
@@ -132,24 +210,30 @@ bool CanMapMemory(size_t bytes) {
   return memory != nullptr;
 }
 
+bool CanFillMemory(size_t bytes, size_t new_bytes) {
+  return new_bytes / kCheckedBytesMin <= bytes / kCheckedBytesMin ||
+         LeavesFreeMemory(new_bytes - bytes);
+}
+
 void* AllocateBlock(size_t bytes) {
   if (bytes < kMediumBlockBytesMin) return std::malloc(bytes);
   if (bytes < kLargeBlockBytesMin) {
     void* const idle = IdleBlocks::Medium().TakeEqual(BlockBytes(bytes)).memory;
     return idle != nullptr ? idle : std::malloc(BlockBytes(bytes));
   }
-  if (const Block idle = IdleBlocks::Large().TakeClosest(bytes); idle.memory != nullptr) {
-    if (idle.bytes == bytes) return idle.memory;
-    // The block keeps its pages, and nothing is copied.
-    if (void* const resized = Remap(idle.memory, idle.bytes, bytes)) return resized;
-    munmap(idle.memory, idle.bytes);
-  }
-  return MapMemory(bytes);
+  void* const block = MapLargeBlock(bytes);
+  if (block == nullptr || bytes < kCheckedBytesMin) return block;
+  // The block counts before the check, so that two threads cannot get the same free memory.
+  GrantedBlocks::All().Add(block, bytes);
+  if (LeavesFreeMemory(0)) return block;
+  GrantedBlocks::All().Remove(block, bytes);
+  munmap(block, bytes);
+  return nullptr;
 }
 
 void* GrowBlock(void* block, size_t bytes, size_t new_bytes) {
   if (new_bytes < kLargeBlockBytesMin) return std::realloc(block, BlockBytes(new_bytes));
-  if (bytes >= kLargeBlockBytesMin) return Remap(block, bytes, new_bytes);
+  if (bytes >= kLargeBlockBytesMin) return GrowLargeBlock(block, bytes, new_bytes);
   void* const grown = AllocateBlock(new_bytes);
   if (grown == nullptr || block == nullptr) return grown;
   std::memcpy(grown, block, bytes);
@@ -162,15 +246,17 @@ void FreeBlock(void* block, size_t bytes) {
   const Block freed = {block, BlockBytes(bytes), MonotonicNs()};
   if (bytes < kLargeBlockBytesMin) {
     if (!IdleBlocks::Medium().Add(freed)) std::free(block);
-  } else if (!IdleBlocks::Large().Add(freed)) {
-    munmap(block, bytes);
+    return;
   }
+  GrantedBlocks::All().Remove(block, bytes);
+  if (!IdleBlocks::Large().Add(freed)) munmap(block, bytes);
 }
 
 bool Reserve(std::string* text, size_t bytes) {
   if (bytes <= text->capacity()) return true;
   bytes = std::max(bytes, 2 * text->capacity());
   if (bytes >= kLargeBlockBytesMin && !LeavesHeadroom(bytes)) return false;
+  if (!CanFillMemory(0, text->size())) return false;  // The text is copied.
   try {
     text->reserve(bytes);
   } catch (const std::bad_alloc&) {

@@ -33,12 +33,19 @@ inline constexpr int64_t kIdleBlockNs = int64_t{5} * 1000 * 1000 * 1000;
 // What a large allocation must leave of the memory that the process may map. Its failure ends one
 // operation, but that of a small one ends the process, in Hawser as in most applications.
 inline constexpr size_t kHeadroomBytes = size_t{16} << 20;
+// Smaller allocations are taken from the headroom, without a look at the free memory.
+inline constexpr size_t kCheckedBytesMin = kHeadroomBytes / 2;
 
 // Returns a new mapping of `bytes` bytes, for munmap, or nullptr if there is no memory for it and
 // kHeadroomBytes.
 void* MapMemory(size_t bytes);
-// Returns true if MapMemory would succeed now.
+// Returns true if MapMemory would succeed now. A container refuses no mapping, but ends the process
+// that fills too much of it, so also ask CanFillMemory.
 bool CanMapMemory(size_t bytes);
+// Returns true if the container and the machine have free memory to fill a buffer from `bytes` to
+// `new_bytes` bytes, for kHeadroomBytes, and for the pages of blocks that are not filled yet. Reads
+// files of the kernel, but only if the size reaches another multiple of kCheckedBytesMin.
+bool CanFillMemory(size_t bytes, size_t new_bytes);
 
 // Returns how much memory a block of `bytes` bytes occupies. Medium blocks have eight sizes between
 // two powers of two, so that one can replace another.

@@ -44,6 +44,11 @@ using ContentStored = absl::AnyInvocable<void(std::string path, ContentWriter::D
 // thread of the event loop.
 std::unique_ptr<ContentWriter> WriteMemory(size_t bytes_max, ContentFinished finished);
 
+// Returns true if the container and the machine have free memory for a buffer to grow from `bytes`
+// to `new_bytes` bytes. A writer that collects content in memory asks before each segment, because
+// a full container refuses no allocation, but ends the process. Looks once for every 8 MiB.
+bool HasMemoryToGrow(size_t bytes, size_t new_bytes);
+
 // Returns a reader of the regular file that is at `path` now. Apart from one stat, all work is done
 // on `executor`. If that is empty, the reader has a thread of its own, so that a disk that hangs
 // holds up nothing else. Before Linux 6.13, this function waits for the kernel's next tick if the

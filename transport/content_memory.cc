@@ -60,7 +60,8 @@ class MemoryWriter final : public ContentWriter {
       return std::move(done)(absl::ResourceExhaustedError(
           absl::StrCat("the content has more than ", bytes_max_, " bytes")));
     }
-    if (!Reserve(&content_, content_.size() + bytes.size())) {
+    const size_t size = content_.size() + bytes.size();
+    if (!Reserve(&content_, size) || !HasMemoryToGrow(content_.size(), size)) {
       return std::move(done)(absl::ResourceExhaustedError("there is no memory for the content"));
     }
     content_.append(bytes.data(), bytes.size());
@@ -84,5 +85,7 @@ std::unique_ptr<ContentReader> ReadMemory(absl::string_view bytes, Hold hold) {
 std::unique_ptr<ContentWriter> WriteMemory(size_t bytes_max, ContentFinished finished) {
   return std::make_unique<MemoryWriter>(bytes_max, std::move(finished));
 }
+
+bool HasMemoryToGrow(size_t bytes, size_t new_bytes) { return CanFillMemory(bytes, new_bytes); }
 
 }  // namespace hawser

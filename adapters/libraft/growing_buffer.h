@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "adapters/libraft/libraft.h"
+#include "transport/content_io.h"
 
 namespace hawser::libraft {
 
@@ -28,8 +29,9 @@ class GrowingBuffer {
     }
     const size_t length = buffer_->len + bytes.size();
     // The content may fit although twice the capacity does not.
-    if (length > capacity_ && !Reserve(std::max(length, 2 * capacity_)) &&
-        !Reserve(length + length / 16)) {
+    const bool fits = length <= capacity_ || Reserve(std::max(length, 2 * capacity_)) ||
+                      Reserve(length + length / 16);
+    if (!fits || !HasMemoryToGrow(buffer_->len, length)) {
       return absl::ResourceExhaustedError(
           absl::StrCat("out of memory after ", buffer_->len, " bytes of the content"));
     }

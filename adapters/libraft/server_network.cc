@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "adapters/libraft/follower_progress.h"
 #include "base/log.h"
+#include "transport/content_io.h"
 #include "transport/internal/adapter_api.h"
 
 namespace hawser::libraft {
@@ -89,6 +90,7 @@ bool SharesBatch(const raft_append_entries& append, unsigned count) {
 std::unique_ptr<char[]> MoveToCopy(std::vector<EntryView>* entries) {
   size_t bytes = 0;
   for (const EntryView& entry : *entries) bytes += entry.data.size();
+  if (!HasMemoryToGrow(0, bytes)) return nullptr;
   std::unique_ptr<char[]> copy(new (std::nothrow) char[bytes]);
   if (copy == nullptr) return nullptr;
   char* at = copy.get();

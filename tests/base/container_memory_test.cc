@@ -1,4 +1,4 @@
-// Tests which limit ContainerMemoryBytes finds in copies of /proc and /sys.
+// Tests which limit and which free memory are found in copies of /proc and /sys.
 
 #include "base/container_memory.h"
 
@@ -19,6 +19,10 @@ class ContainerMemoryTest : public ::testing::Test {
     root_.Write(path, text);
   }
   uint64_t Bytes() const { return ContainerMemoryBytes(root_.Path("")); }
+  void ExpectFree(uint64_t bytes) const {
+    EXPECT_TRUE(ContainerHasRoom(bytes, root_.Path("")));
+    EXPECT_FALSE(ContainerHasRoom(bytes + 1, root_.Path("")));
+  }
 
   const TestDirectory root_;
 };
@@ -63,6 +67,55 @@ TEST_F(ContainerMemoryTest, MachineIsTheLimitWithoutALowerOne) {
   Write("proc/self/cgroup", "4:memory:/\n");
   Write("sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712\n");
   EXPECT_EQ(Bytes(), machine);
+}
+
+TEST_F(ContainerMemoryTest, CachesOfVersion2AreFreeButTmpfsIsNot) {
+  Write("proc/self/cgroup", "0::/\n");
+  Write("sys/fs/cgroup/memory.max", "9000\n");
+  Write("sys/fs/cgroup/memory.current", "8900\n");
+  ExpectFree(100);
+  Write("sys/fs/cgroup/memory.stat",
+        "anon 1000\nfile 7000\nshmem 4000\ninactive_file 1000\nactive_file 2000\n"
+        "slab_reclaimable 400\nslab_unreclaimable 500\n");
+  ExpectFree(3500);
+}
+
+TEST_F(ContainerMemoryTest, CachesOfVersion1AreFreeAlsoInInnerCgroups) {
+  Write("proc/self/cgroup", "4:memory:/\n0::/\n");
+  Write("sys/fs/cgroup/memory/memory.limit_in_bytes", "9000\n");
+  Write("sys/fs/cgroup/memory/memory.usage_in_bytes", "8900\n");
+  Write("sys/fs/cgroup/memory/memory.kmem.usage_in_bytes", "400\n");
+  Write("sys/fs/cgroup/memory/memory.stat",
+        "inactive_file 1\nactive_file 2\nhierarchical_memory_limit 9000\ntotal_cache 7000\n"
+        "total_inactive_file 1000\ntotal_active_file 2000\n");
+  ExpectFree(3500);
+}
+
+TEST_F(ContainerMemoryTest, OtherContainersOfThePodUseItsMemory) {
+  Write("proc/self/cgroup", "0::/pod/container\n");
+  Write("sys/fs/cgroup/pod/container/memory.max", "5000\n");
+  Write("sys/fs/cgroup/pod/container/memory.current", "1000\n");
+  Write("sys/fs/cgroup/pod/memory.max", "9000\n");
+  Write("sys/fs/cgroup/pod/memory.current", "2000\n");
+  ExpectFree(4000);
+  Write("sys/fs/cgroup/pod/memory.current", "8000\n");
+  ExpectFree(1000);
+}
+
+TEST_F(ContainerMemoryTest, LimitOfAHiddenParentAppliesInVersion1) {
+  Write("proc/self/cgroup", "4:memory:/pod/container/service\n");
+  Write("sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712\n");
+  Write("sys/fs/cgroup/memory/memory.usage_in_bytes", "3000\n");
+  Write("sys/fs/cgroup/memory/service/memory.limit_in_bytes", "9223372036854771712\n");
+  Write("sys/fs/cgroup/memory/service/memory.usage_in_bytes", "1000\n");
+  Write("sys/fs/cgroup/memory/service/memory.stat", "hierarchical_memory_limit 9000\n");
+  EXPECT_EQ(Bytes(), 9000u);
+  ExpectFree(6000);
+}
+
+TEST_F(ContainerMemoryTest, ProcessesAndTmpfsUseTheMemoryOfTheMachine) {
+  Write("proc/meminfo", "Cached:   9000 kB\nAnonPages:   2000 kB\nShmem:   1000 kB\n");
+  ExpectFree(Bytes() - uint64_t{3000} * 1024);
 }
 
 }  // namespace

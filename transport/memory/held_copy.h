@@ -9,6 +9,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "base/large_blocks.h"
 #include "transport/ownership.h"
 
 namespace hawser {
@@ -16,7 +17,8 @@ namespace hawser {
 // If `hold` is empty, replaces `bytes` by a copy, and `hold` by one that frees it.
 inline absl::Status CopyUnlessHeld(absl::string_view* bytes, Hold* hold) {
   if (!hold->empty() || bytes->empty()) return absl::OkStatus();
-  char* const copy = new (std::nothrow) char[bytes->size()];
+  char* const copy =
+      CanFillMemory(0, bytes->size()) ? new (std::nothrow) char[bytes->size()] : nullptr;
   if (copy == nullptr) {
     return absl::ResourceExhaustedError(absl::StrCat(
         "there is no memory for a copy of ", bytes->size(), " bytes; pass them with a Hold"));

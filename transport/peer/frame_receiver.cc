@@ -43,11 +43,20 @@ bool IsAppendInFrame(const MessageView& message, const MessageDecoder& decoder) 
 }
 
 // Returns true if the application can copy a message of `bytes` bytes. In most languages, a failed
-// allocation ends the process. The headroom of large blocks covers smaller messages.
+// allocation ends the process, and so does a full container, in which the Raft's write to its disk
+// must fit as well. The headroom of large blocks covers smaller messages.
 bool HasMemoryForCopy(size_t bytes) {
-  if (bytes < kHeadroomBytes / 2 || CanMapMemory(bytes)) return true;
+  if (bytes < kCheckedBytesMin) return true;
+  if (!CanFillMemory(0, 2 * bytes)) return false;
+  if (CanMapMemory(bytes)) return true;
   ReleaseIdleBlocks(/*idle_ns=*/0);
   return CanMapMemory(bytes);
+}
+
+// Returns true if a message of `bytes` bytes could be received now, and pass HasMemoryForCopy.
+bool HasMemoryForMessage(size_t bytes, int mapped_copies) {
+  return CanMapMemory(bytes * mapped_copies) &&
+         (bytes < kCheckedBytesMin || CanFillMemory(0, 3 * bytes));
 }
 
 // Returns a Lease on `buffer`, which can be null.
@@ -71,7 +80,7 @@ FrameReceiver::FrameReceiver(Turn* turn, AdmissionControl* admission, const Code
       calls_(calls),
       decoders_{MessageDecoder(limits), MessageDecoder(limits), MessageDecoder(limits)},
       run_(limits),
-      limit_(turn->options().message_bytes_max, &CanMapMemory),
+      limit_(turn->options().message_bytes_max, &HasMemoryForMessage),
       budget_(admission->budget()) {}
 
 bool FrameReceiver::has_fragments() const {

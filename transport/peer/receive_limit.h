@@ -21,8 +21,8 @@ class ReceiveLimit {
   // The lowest limit, which leaves room for the calls of transfers.
   static constexpr uint32_t kBytesMin = 128 * 1024;
 
-  // `has_memory` returns true if that many bytes can be allocated now.
-  ReceiveLimit(uint32_t bytes_max, bool (*has_memory)(size_t bytes))
+  // `has_memory` returns true if that many copies of a message can be allocated now.
+  ReceiveLimit(uint32_t bytes_max, bool (*has_memory)(size_t bytes, int copies))
       : bytes_max_(bytes_max), has_memory_(has_memory), bytes_(bytes_max) {}
 
   uint32_t bytes() const { return bytes_; }
@@ -59,12 +59,12 @@ class ReceiveLimit {
 
   // Returns about the largest size up to `bytes` for which there is memory.
   uint32_t Fit(uint32_t bytes) const {
-    while (bytes > kBytesMin && !has_memory_(size_t{bytes} * copies_)) bytes -= bytes / 8;
+    while (bytes > kBytesMin && !has_memory_(bytes, copies_)) bytes -= bytes / 8;
     return std::max(bytes, kBytesMin);
   }
 
   const uint32_t bytes_max_;
-  bool (*const has_memory_)(size_t);
+  bool (*const has_memory_)(size_t, int);
   uint32_t bytes_;
   uint32_t failed_bytes_ = 0;
   int copies_ = 1;

@@ -24,6 +24,7 @@
 #include "adapters/raft_network/internal/further_wire.h"
 #include "codec/message_view.h"
 #include "transport/content.h"
+#include "transport/content_io.h"
 
 namespace hawser::raft_network_internal {
 
@@ -123,19 +124,22 @@ class RefusingWriter final : public ContentWriter {
   const absl::Status reason_;
 };
 
+inline absl::Status NoMemoryForSnapshot(uint64_t bytes) {
+  return absl::ResourceExhaustedError(absl::StrCat("there is no memory for a snapshot of ", bytes,
+                                                   " bytes; keep snapshots on the disk"));
+}
+
 // Makes room for `bytes` in a string or vector. Fails if the process would be left without memory.
 template <typename Bytes>
-absl::Status ReserveData(uint64_t bytes, uint64_t bytes_max, Bytes* data) {
+absl::Status ReserveData(uint64_t bytes, Bytes* data) {
   constexpr size_t kHeadroomBytes = 16 << 20;
   if (bytes <= data->capacity()) return absl::OkStatus();
+  if (bytes > data->max_size() || !HasMemoryToGrow(0, bytes)) return NoMemoryForSnapshot(bytes);
   bytes = std::max<uint64_t>(bytes, 2 * data->capacity());
-  void* const trial = bytes > bytes_max ? MAP_FAILED
-                                        : mmap(nullptr, bytes + kHeadroomBytes, PROT_WRITE,
-                                               MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-  if (trial == MAP_FAILED) {
-    return absl::ResourceExhaustedError(absl::StrCat("there is no memory for a snapshot of ", bytes,
-                                                     " bytes; keep snapshots on the disk"));
-  }
+  // The address space can have a limit of its own.
+  void* const trial =
+      mmap(nullptr, bytes + kHeadroomBytes, PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  if (trial == MAP_FAILED) return NoMemoryForSnapshot(bytes);
   munmap(trial, bytes + kHeadroomBytes);
   data->reserve(bytes);
   // Faults of small pages would take longer than the transfer. This is only a hint.
@@ -154,7 +158,6 @@ class SnapshotWriter final : public ContentWriter {
   struct Parts {
     std::shared_ptr<Bytes> data;
     std::optional<uint64_t> data_bytes;
-    uint64_t data_bytes_max = 0;
     std::unique_ptr<ContentWriter> files;
     absl::AnyInvocable<void(std::string, Done) &&> finished;  // Only without `files`.
     std::weak_ptr<void> replica;
@@ -168,10 +171,14 @@ class SnapshotWriter final : public ContentWriter {
     }
     Bytes& data = *parts_.data;
     const uint64_t goal = parts_.data_bytes.value_or(data.size() + bytes.size());
-    if (absl::Status status = ReserveData(goal, parts_.data_bytes_max, &data); !status.ok()) {
+    if (absl::Status status = ReserveData(goal, &data); !status.ok()) {
       return std::move(done)(std::move(status));
     }
     const size_t count = std::min<uint64_t>(bytes.size(), goal - data.size());
+    // Other snapshots and messages can have taken the memory since ReserveData.
+    if (!HasMemoryToGrow(data.size(), data.size() + count)) {
+      return std::move(done)(NoMemoryForSnapshot(goal));
+    }
     const auto* const begin = reinterpret_cast<const typename Bytes::value_type*>(bytes.data());
     data.insert(data.end(), begin, begin + count);
     bytes.remove_prefix(count);

@@ -185,7 +185,7 @@ class ReceivedSnapshots {
     }
     replica->incoming_snapshot = snapshot;
     typename SnapshotWriter<typename Data::Type>::Parts parts = {
-        {snapshot, &snapshot->data}, head.data_bytes, memory_bytes_, nullptr, nullptr, replica};
+        {snapshot, &snapshot->data}, head.data_bytes, nullptr, nullptr, replica};
     parts.finished = [gate = gate_, weak = std::weak_ptr(replica), snapshot](
                          std::string path, ContentWriter::Done done) {
       const auto complete = std::make_shared<Complete>(std::move(*snapshot), std::move(path));
@@ -296,8 +296,6 @@ class ReceivedSnapshots {
   Inboxes<Message>* const inboxes_;
   const Step step_;
   const std::shared_ptr<Gate> gate_;
-  // That of the machine or container. Options::memory_bytes_max does not limit the Raft's memory.
-  const uint64_t memory_bytes_ = Options().memory_bytes_max_or_default();
 };
 
 }  // namespace hawser::raft_network_internal
