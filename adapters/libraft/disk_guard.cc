@@ -16,6 +16,26 @@ constexpr bool kRepeatsFailedSnapshot = false;
 constexpr bool kRepeatsFailedSnapshot = true;
 #endif
 
+// Gives `*own`, a snapshot that `server` has just taken, the last members that it covers, and keeps
+// the result in `corrected`. Returns an error of libraft, or 0. libraft 0.22 can take a snapshot
+// after it has applied a change of members, but before it has noted that the change is committed.
+int CorrectMembers(const raft& server, const raft_snapshot** own, raft_snapshot* corrected) {
+  const raft_index change = server.configuration_uncommitted_index;
+  if (change <= (*own)->configuration_index || change > (*own)->index) return 0;
+  *corrected = **own;
+  corrected->configuration_index = change;
+  raft_configuration* const members = &corrected->configuration;
+  raft_configuration_init(members);
+  *own = corrected;
+  for (unsigned i = 0; i < server.configuration.n; ++i) {
+    const raft_server& each = server.configuration.servers[i];
+    if (const int status = raft_configuration_add(members, each.id, each.address, each.role)) {
+      return status;
+    }
+  }
+  return 0;
+}
+
 }  // namespace
 
 struct DiskGuard::DiskAppend {
@@ -26,10 +46,13 @@ struct DiskGuard::DiskAppend {
 };
 
 struct DiskGuard::DiskPut {
+  ~DiskPut() { raft_configuration_close(&corrected.configuration); }
+
   raft_io_snapshot_put request;
   DiskGuard* guard;
   raft_io_snapshot_put* original;
   bool replaces_log;
+  raft_snapshot corrected;  // Owns its configuration, but not its data.
 };
 
 void DiskGuard::Check(absl::string_view action, int status) {
@@ -86,9 +109,12 @@ int DiskGuard::PutSnapshot(unsigned trailing, raft_io_snapshot_put* request,
     ended->guard->EndPut(*ended, status);
   };
   auto put = std::make_unique<DiskPut>();
-  *put = {{put.get(), nullptr}, this, request, trailing == 0};
-  const int status = failed() ? int{RAFT_IOERR}
-                              : disk_->snapshot_put(disk_, trailing, &put->request, snapshot, done);
+  *put = {{put.get(), nullptr}, this, request, trailing == 0, {}};
+  int status = failed() ? int{RAFT_IOERR} : 0;
+  if (status == 0 && !put->replaces_log) {
+    status = CorrectMembers(*static_cast<const raft*>(io_->data), &snapshot, &put->corrected);
+  }
+  if (status == 0) status = disk_->snapshot_put(disk_, trailing, &put->request, snapshot, done);
   if (status == 0) {
     put.release();  // NOLINT(bugprone-unused-return-value): `done` has it.
   } else {

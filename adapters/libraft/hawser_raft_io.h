@@ -38,8 +38,8 @@
  *
  * A follower of libraft 0.22 misses the commit of a change of members if other new entries precede
  * the change in its append, or if the next change arrives with that commit. The adapter therefore
- * passes such appends in parts. If a server has just restarted, and the log has two changes that no
- * snapshot covers, libraft can still store earlier members in a snapshot.
+ * passes such appends in parts. It also corrects the members in a snapshot that libraft takes
+ * before it has noted such a commit.
  *
  * Disks. A leader of libraft 0.22 refuses entries with RAFT_NOSPACE while a majority has reserved
  * less than raft_set_capacity_threshold. Each follower applies its own threshold, from the time at

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "adapters/libraft/hawser_raft_io.h"
 #include "gtest/gtest.h"
 #include "tests/adapters/libraft/scripted_server.h"
@@ -254,6 +255,42 @@ TEST_F(RaftIoTest, StoredSnapshotIsReadAgain) {
   };
   ASSERT_EQ(io_.snapshot_get(&io_, &get, got), 0);
   EXPECT_EQ(Await(&index), 7);
+}
+
+// libraft 0.22 has this state if a snapshot is due while it applies two changes of members at once.
+TEST_F(RaftIoTest, OwnSnapshotGetsTheLastMembersThatItCovers) {
+  Open();
+  Load();
+  const auto stored_members = [this](raft_index index, raft_index change, unsigned trailing) {
+    Configure({address_, kNobody});
+    server_.configuration_uncommitted_index = change;
+    raft_server first = {1, const_cast<char*>(address_.c_str()), RAFT_VOTER};
+    const raft_snapshot snapshot = {index, 1, {&first, 1}, 1, &entries_[0].buf, 1};
+    int status = kPending;
+    raft_io_snapshot_put put = {&status, nullptr};
+    EXPECT_EQ(io_.snapshot_put(&io_, trailing, &put, &snapshot, &StoreStatus<raft_io_snapshot_put>),
+              0);
+    Configure({});  // The members can change while the snapshot waits for the disk.
+    EXPECT_EQ(Await(&status), 0);
+    std::string members;
+    raft_io_snapshot_get get = {&members, nullptr};
+    const auto got = [](raft_io_snapshot_get* request, raft_snapshot* read, int result) {
+      ASSERT_EQ(result, 0);
+      *static_cast<std::string*>(request->data) =
+          absl::StrCat(read->configuration.n, " of entry ", read->configuration_index);
+      raft_configuration_close(&read->configuration);
+      raft_free(read->bufs[0].base);
+      raft_free(read->bufs);
+      raft_free(read);
+    };
+    EXPECT_EQ(io_.snapshot_get(&io_, &get, got), 0);
+    RunUntil([&] { return !members.empty(); });
+    return members;
+  };
+  EXPECT_EQ(stored_members(/*index=*/6, /*change=*/7, /*trailing=*/10), "1 of entry 1");
+  EXPECT_EQ(stored_members(/*index=*/7, /*change=*/7, /*trailing=*/10), "2 of entry 7");
+  // The leader's snapshot replaces the log, including a change that was never committed.
+  EXPECT_EQ(stored_members(/*index=*/8, /*change=*/7, /*trailing=*/0), "1 of entry 1");
 }
 
 TEST_F(RaftIoTest, MessagesArriveWithoutTicksAndTheirCallbacksReportSuccess) {
