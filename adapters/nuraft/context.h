@@ -9,8 +9,9 @@
 namespace hawser {
 
 // Returns a context whose listener, factory of clients and timers are `transport`: a
-// NuRaftTransport, or a result of ForGroup. The raft_server takes ownership of the context. Works
-// with NuRaft 3.0.0 too, whose constructor accepts only variables of exactly its own types.
+// NuRaftTransport, a result of ForGroup, or a NuRaftMigration. The raft_server takes ownership of
+// the context. Works with NuRaft 3.0.0 too, whose constructor accepts only variables of exactly its
+// own types.
 //
 // Two of `params` matter for a log that syncs:
 // - Turn parallel_log_appending_ on. The leader then replicates an entry while it syncs it, so a

@@ -13,6 +13,7 @@
 #include <libnuraft/nuraft.hxx>
 #include <libnuraft/peer.hxx>
 #include <mutex>
+#include <utility>
 
 namespace hawser {
 
@@ -32,6 +33,24 @@ class NuRaftInternals {
 
   static ::nuraft::context& ContextOf(::nuraft::raft_server* server) {
     return *(server->*&Access::ctx_);
+  }
+
+  // Makes `server` use `timers`. Takes its lock only if its context names other timers. A heartbeat
+  // that is already scheduled there runs once more on those.
+  static void UseTimers(::nuraft::raft_server* server,
+                        const ::nuraft::ptr<::nuraft::delayed_task_scheduler>& timers) {
+    {
+      ::nuraft::context& context = ContextOf(server);
+      const std::lock_guard<std::mutex> lock(context.ctx_lock_);
+      if (context.scheduler_ == timers || HasEnded(*server)) return;
+      context.scheduler_ = timers;
+    }
+    const NuRaftInternals locked(server);
+    const auto former = std::exchange(server->*&Access::scheduler_, timers);
+    auto& election = server->*&Access::election_task_;
+    if (election == nullptr) return;
+    if (former != nullptr) former->cancel(election);
+    server->restart_election_timer();
   }
 
   // Does the work of NuRaft's thread for appends once. The caller must not hold the lock.
@@ -270,6 +289,7 @@ class NuRaftInternals {
     using raft_server::commit_in_bg_exec;
     using raft_server::config_changing_;
     using raft_server::ctx_;
+    using raft_server::election_task_;
     using raft_server::get_not_responding_peers_count;
     using raft_server::get_num_voting_members;
     using raft_server::get_quorum_for_commit;
@@ -287,6 +307,7 @@ class NuRaftInternals {
     using raft_server::request_append_entries;
     using raft_server::request_prevote;
     using raft_server::reset_srv_to_leave;
+    using raft_server::scheduler_;
     using raft_server::sm_commit_paused_;
     using raft_server::srv_to_leave_;
     using raft_server::status_check_timer_;

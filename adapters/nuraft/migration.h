@@ -15,11 +15,8 @@
 //   auto transport =
 //       hawser::NuRaftMigration::Create(options, state_manager, asio, asio_options, logger);
 //   if (!transport.ok()) ...
-//   nuraft::ptr<nuraft::rpc_listener> listener = *transport;
-//   nuraft::ptr<nuraft::rpc_client_factory> clients = *transport;
-//   nuraft::ptr<nuraft::delayed_task_scheduler> timers = asio;
-//   auto* context = new nuraft::context(state_manager, state_machine, listener, logger, clients,
-//                                       timers, params);
+//   auto* context =
+//       hawser::NewNuRaftContext(state_manager, state_machine, *transport, logger, params);
 //   auto server = nuraft::cs_new<nuraft::raft_server>(context);
 //   (*transport)->listen(server);
 //   ...
@@ -72,10 +69,13 @@ namespace hawser {
 //
 // Both transports listen: NuRaft's at the port of the server's endpoint, and Hawser at a port with
 // a fixed distance. A request uses Hawser if its server is connected, and the other transport
-// otherwise. The application must call shutdown before it releases its last pointer.
+// otherwise. The timers are Hawser's. The application must call shutdown before it releases its
+// last pointer.
 //
 // Threads: every method can be called on any thread.
-class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nuraft::rpc_listener {
+class NuRaftMigration final : public ::nuraft::rpc_client_factory,
+                              public ::nuraft::rpc_listener,
+                              public ::nuraft::delayed_task_scheduler {
  public:
   // The default distance between the two ports of a server.
   static constexpr int kPortDistance = 1000;
@@ -154,6 +154,10 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
     return std::make_shared<Client>(hawser_, view_, asio_, endpoint);
   }
 
+  void schedule(::nuraft::ptr<::nuraft::delayed_task>& task, int32_t milliseconds) override {
+    hawser_->schedule(task, milliseconds);
+  }
+
  private:
   // Sends each request to one server with the transport that is connected.
   class Client final : public ::nuraft::rpc_client {
@@ -227,6 +231,8 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory, public ::nura
                   ::nuraft::ptr<::nuraft::asio_service> asio,
                   ::nuraft::ptr<::nuraft::rpc_listener> listener)
       : hawser_(std::move(hawser)), asio_(std::move(asio)), listener_(std::move(listener)) {}
+
+  void cancel_impl(::nuraft::ptr<::nuraft::delayed_task>& task) override { hawser_->cancel(task); }
 
   // Opens Hawser's port, for options that ChoosePorts has completed.
   static absl::StatusOr<std::shared_ptr<NuRaftTransport>> OpenHawser(

@@ -166,7 +166,11 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
 
   // Connects to the servers in the configuration of `server`, and passes requests to it. If
   // NuRaftCheckFastElection fails for `server`, shuts it down and throws std::invalid_argument.
-  void listen(::nuraft::ptr<::nuraft::raft_server>& server) override { Listen(0, server, this); }
+  // The server then runs on the timers of this object, even if its context has named others: with
+  // those of asio_service, NuRaft can skip a write after remove_srv.
+  void listen(::nuraft::ptr<::nuraft::raft_server>& server) override {
+    Listen(0, server, shared_from_this());
+  }
 
   // Closes all connections. Requests that have no response yet end with an error before it returns.
   // Must not be called by a callback of NuRaft. With fast_election, the other servers get the
@@ -399,9 +403,9 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
   }
 
   void Listen(GroupId group, const ::nuraft::ptr<::nuraft::raft_server>& server,
-              NuRaftTimers* timers) {
+              const std::shared_ptr<NuRaftTimers>& timers) {
     if (server != nullptr) NuRaftRefuseLongLease(options_, server.get());
-    servers_.Set(group, server, timers);
+    servers_.Set(group, server, timers.get());
     if (group == 0) {
       FollowConfigurations();
     } else if (server != nullptr) {  // Reading all groups for each of them would be slow.
@@ -409,6 +413,7 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
       peers_.Add(*server->get_config(), options_.node_id);
     }
     Start();
+    if (server != nullptr) NuRaftInternals::UseTimers(server.get(), timers);
   }
 
   void FollowConfigurations() {
@@ -565,7 +570,7 @@ class NuRaftTransport::Group final : public ::nuraft::rpc_client_factory,
   ~Group() override { StopTimers(); }
 
   void listen(::nuraft::ptr<::nuraft::raft_server>& server) override {
-    owner_->Listen(group_, server, this);
+    owner_->Listen(group_, server, shared_from_this());
     if (StartTimers()) return;
     const LogScope scope = owner_->Scope();
     Log(LogLevel::kError, absl::StrCat("group ", group_, " waits: ", kNuRaftNoThread));

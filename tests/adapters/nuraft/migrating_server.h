@@ -31,8 +31,14 @@ inline bool Until(const std::function<bool()>& done) {
   return done();
 }
 
-// The transport of a server.
-enum class Kind { kAsio, kMigration, kFinished };
+// The transport of a server. The context of the last two names the timers of asio_service.
+enum class Kind {
+  kAsio,
+  kMigration,
+  kFinished,
+  kMigrationWithStockTimers,
+  kFinishedWithStockTimers
+};
 
 // A server, which can be stopped and started with either transport.
 class Server {
@@ -56,19 +62,20 @@ class Server {
     params.auto_forwarding_ = forwards;
     ptr<nuraft::rpc_client_factory> clients = asio_;
     ptr<nuraft::delayed_task_scheduler> timers = asio_;
-    if (kind == Kind::kFinished) {
+    if (kind == Kind::kFinished || kind == Kind::kFinishedWithStockTimers) {
       auto made = NuRaftMigration::Finish(options, state_, asio_options);
       if (!made.ok()) return made.status();
       hawser_ = made->get();
       listener_ = *made;
       clients = *made;
-      timers = *made;
+      if (kind == Kind::kFinished) return Listen(*made);
     } else if (kind != Kind::kAsio) {
       auto made = NuRaftMigration::Create(options, state_, asio_, asio_options, nullptr);
       if (!made.ok()) return made.status();
       hawser_ = (*made)->hawser();
       listener_ = *made;
       clients = *made;
+      if (kind == Kind::kMigration) return Listen(*made);
     } else {
       ptr<nuraft::logger> no_logger;
       listener_ = asio_->create_rpc_listener(kPort + state_->server_id(), no_logger);
@@ -77,11 +84,8 @@ class Server {
     ptr<nuraft::state_mgr> state = state_;
     ptr<nuraft::state_machine> machine = machine_;
     ptr<nuraft::logger> no_logger;
-    context_ = new nuraft::context(state, machine, listener_, no_logger, clients, timers, params);
-    const std::lock_guard<std::mutex> lock(mu_);
-    raft_ = std::make_shared<nuraft::raft_server>(context_);
-    listener_->listen(raft_);
-    return absl::OkStatus();
+    return Listen(
+        new nuraft::context(state, machine, listener_, no_logger, clients, timers, params));
   }
 
   void Stop() {
@@ -133,6 +137,18 @@ class Server {
   nuraft::asio_service::options asio_options;
 
  private:
+  template <typename Connector>
+  absl::Status Listen(const std::shared_ptr<Connector>& connector) {
+    return Listen(NewNuRaftContext(state_, machine_, connector, nullptr, params));
+  }
+  absl::Status Listen(nuraft::context* context) {
+    context_ = context;
+    const std::lock_guard<std::mutex> lock(mu_);
+    raft_ = std::make_shared<nuraft::raft_server>(context_);
+    listener_->listen(raft_);
+    return absl::OkStatus();
+  }
+
   std::mutex log_mu_;
   std::string log_;  // Guarded by log_mu_.
   const ptr<MemoryState> state_;

@@ -145,14 +145,25 @@ TEST_F(NuRaftMigrationTest, SnapshotDoesNotOvertakeAppendsOnTheStockTransport) {
                               follower.asio_options)
           .value();
   ptr<nuraft::raft_server> raft = follower.raft();
-  hawser->listen(raft);
+  std::thread listens([&] { hawser->listen(raft); });  // Replacing the timers waits for the disk.
   EXPECT_TRUE(Until([&] { return leader->hawser()->Connect(2, endpoint); }));
   client.SendObject();
   follower.disk()->disk_hangs = false;
+  listens.join();
   EXPECT_TRUE(Until([&] { return client.HasAllResults(); }));
   EXPECT_EQ(std::string(kAppends, 'a') + "s", client.results());
   leader->shutdown();
   hawser->shutdown();
+}
+
+TEST_F(NuRaftMigrationTest, ServersWhoseContextNamesTheStockTimersElectAndCommit) {
+  for (const auto& server : servers_) {
+    ASSERT_EQ(absl::OkStatus(), server->Start(Kind::kMigrationWithStockTimers));
+  }
+  EXPECT_TRUE(Until([&] {
+    const ptr<nuraft::raft_server> leader = Leader();
+    return leader != nullptr && leader->get_committed_log_idx() > 0;
+  }));
 }
 
 TEST_F(NuRaftMigrationTest, ShutdownClosesTheStockPort) {

@@ -22,11 +22,13 @@ constexpr int kBatch = 10;
 // Has no instances.
 struct Access : nuraft::raft_server {
   using raft_server::become_leader;
+  using raft_server::cancel_task;
   using raft_server::config_changing_;
   using raft_server::im_learner_;
   using raft_server::initiate_vote;
   using raft_server::peers_;
   using raft_server::request_prevote;
+  using raft_server::schedule_task;
   using raft_server::sm_commit_paused_;
   using raft_server::status_check_timer_;
   using raft_server::update_term;
@@ -358,30 +360,31 @@ TEST_P(NuRaftTermGuardTest, LearnerThatIsOfferedTheLeadershipGetsNoVote) {
 INSTANTIATE_TEST_SUITE_P(Transports, NuRaftTermGuardTest,
                          testing::Values(Kind::kFinished, Kind::kMigration));
 
-// The stock timers of a migration have no such guard.
 using NuRaftHeartbeatTest = NuRaftTermGuardTest;
 
 TEST_P(NuRaftHeartbeatTest, HeartbeatThatWaitsForTheLockCanBeCancelled) {
-  const auto timers = NuRaftInternals::ContextOf(&raft()).scheduler_;
   std::atomic<int> last_run{0};
   const auto schedule = [&](int number) {
     std::function<void()> run = [&, number] { EXPECT_EQ(0, last_run.exchange(number)); };
     ptr<nuraft::delayed_task> task =
         std::make_shared<nuraft::timer_task<void>>(run, nuraft::heartbeat_timer);
-    timers->schedule(task, /*milliseconds=*/0);
+    (raft().*&Access::schedule_task)(task, /*milliseconds=*/0);
     return task;
   };
   {
     const NuRaftInternals locked(&raft());
     ptr<nuraft::delayed_task> task = schedule(1);
     std::this_thread::sleep_for(std::chrono::milliseconds(100));  // A slow save_state.
-    timers->cancel(task);
+    (raft().*&Access::cancel_task)(task);
   }
   schedule(2);
   EXPECT_TRUE(Until([&] { return last_run == 2; }));
 }
 
-INSTANTIATE_TEST_SUITE_P(Transports, NuRaftHeartbeatTest, testing::Values(Kind::kFinished));
+INSTANTIATE_TEST_SUITE_P(Transports, NuRaftHeartbeatTest,
+                         testing::Values(Kind::kFinished, Kind::kMigration,
+                                         Kind::kMigrationWithStockTimers,
+                                         Kind::kFinishedWithStockTimers));
 
 }  // namespace
 }  // namespace hawser
