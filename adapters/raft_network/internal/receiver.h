@@ -25,6 +25,7 @@
 #include "adapters/raft_network/internal/sender.h"
 #include "adapters/raft_network/internal/snapshots.h"
 #include "adapters/raft_network/internal/warnings.h"
+#include "transport/content_io.h"
 #include "transport/transport.h"
 
 namespace hawser::raft_network_internal {
@@ -255,18 +256,21 @@ class Receiver {
 
   // Clears `is_whole`, and logs why, if the result must be dropped.
   Message Read(GroupId group, const MessageView& view, bool* is_whole) {
+    // The transport has seen memory for this copy and for its write to the disk, but the
+    // application can have used it since.
+    if (HasMemoryToGrow(0, 2 * EntryBytes(view))) {
 #ifdef __cpp_exceptions
-    // The transport has seen memory for this copy, but the application can have used it since.
-    try {
-      return Convert(group, view, is_whole);
-    } catch (const std::bad_alloc&) {
-      WarnOfMemory(group, view);
-      *is_whole = false;
-      return Message{};
-    }
+      try {
+        return Convert(group, view, is_whole);
+      } catch (const std::bad_alloc&) {  // NOLINT(bugprone-empty-catch): the warning follows.
+      }
 #else
-    return Convert(group, view, is_whole);
+      return Convert(group, view, is_whole);
 #endif
+    }
+    WarnOfMemory(group, view);
+    *is_whole = false;
+    return Message{};
   }
 
   Message Convert(GroupId group, const MessageView& view, bool* is_whole) {
