@@ -2,18 +2,21 @@
 //!
 //! The *plain form* is MessagePack in which structs are maps with the names of their fields. A value that would not
 //! survive it gets the *exact form*. That form begins with the byte 0xc1, which MessagePack never uses, so a member
-//! that knows only the plain form refuses it. The rest differs from the plain form in three ways:
+//! that knows only the plain form refuses it. The rest differs from the plain form in four ways:
 //!
 //! - 0xc1 precedes the content of a `Some` that would otherwise be read as `None`.
+//! - Bytes that would otherwise be read as something else, such as a string, are an array of numbers, as in JSON.
 //! - A unit struct is nil, and not an empty array.
 //! - Types such as `IpAddr` have their human-readable form, which serde expects in flattened fields and tagged enums.
 //!
+//! A value that survives only JSON gets the *JSON form*, which is 0xc1 and an extension of MessagePack with that text.
+//!
 //! Only decoding shows what a value needs. For example, a field with `deserialize_with` often reads nil as
-//! `Some(None)`, and would fail at a mark. So the sender decodes each value that has doubtful parts, and takes the
-//! form in which fewer of them change. A part that still changes is an error, unless the type does not read its
-//! field. Other values are written once, and not decoded.
+//! `Some(None)`, and would fail at a mark. So the sender decodes a value, takes the first form whose copy writes the
+//! same as the value, and fails if there is none. It skips that trial for a value with [trusted shapes](outline).
 
 mod census;
+mod outline;
 mod reader;
 #[cfg(test)]
 mod tests;
@@ -26,11 +29,16 @@ use serde::de::DeserializeOwned;
 use serde::Serialize;
 use std::io;
 use std::panic::{catch_unwind, AssertUnwindSafe};
+use trial::Written;
+use writer::Style;
 
 /// The largest encoding. rmp_serde would cut a greater length to 32 bits.
 const ENCODED_BYTES_MAX: usize = u32::MAX as usize;
 /// The first byte of the exact form.
 const EXACT: u8 = 0xc1;
+/// The marker and the type of the extension in the JSON form. Its length is between them.
+const EXT_32: u8 = 0xc9;
+const JSON: u8 = b'J';
 
 /// A type that can be sent.
 pub(crate) trait Value: Serialize + DeserializeOwned {}
@@ -39,16 +47,26 @@ impl<T: Serialize + DeserializeOwned> Value for T {}
 /// Appends a value to `bytes`. Returns false if they would exceed `bytes_max`.
 fn write_within<T: Value>(bytes: &mut Vec<u8>, value: &T, bytes_max: usize) -> io::Result<bool> {
     let (start, bytes_max) = (bytes.len(), bytes_max.min(ENCODED_BYTES_MAX));
-    let Some(has_doubts) = writer::write_plain(bytes, value, bytes_max).map_err(refuse)? else {
-        return Ok(false);
+    // Unlike their names, the decoders of two types have the same address only if they do the same.
+    let style = Style { root: (decode_first::<T> as *const ()).addr() as u64, ..Style::default() };
+    let plain = match writer::write(bytes, value, bytes_max, &style, None).transpose() {
+        None => return Ok(false),
+        Some(Ok(outline)) if outline.is_trusted() => return Ok(true),
+        Some(plain) => plain,
     };
-    if has_doubts {
-        if let Some(exact) = trial::better_form(value, &bytes[start..]).map_err(refuse)? {
-            bytes.truncate(start);
-            bytes.extend_from_slice(&exact);
-        }
+    let plain = plain.map(|outline| Written { style: style.clone(), bytes: bytes[start..].into(), outline });
+    if let Some(other) = trial::other_form(value, &style, plain).map_err(refuse)? {
+        bytes.truncate(start);
+        bytes.extend_from_slice(&other);
     }
     Ok(bytes.len() <= bytes_max)
+}
+
+/// Returns the JSON form of a value, or None if it has none.
+fn json_form(value: &impl Serialize) -> Option<Vec<u8>> {
+    let text = serde_json::to_vec(value).ok()?;
+    let length = u32::try_from(text.len()).ok()?.to_be_bytes();
+    Some([&[EXACT, EXT_32], &length[..], &[JSON], &text].concat())
 }
 
 /// Returns the error for a value that cannot be sent. Also logs it, because replication stops before such an entry.
@@ -84,6 +102,10 @@ pub(crate) fn encode_within(value: &impl Value, bytes_max: usize) -> io::Result<
 /// Decodes the value at the beginning of `bytes`.
 pub(crate) fn decode_first<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
     guarded(|| match bytes {
+        [EXACT, EXT_32, a, b, c, d, JSON, rest @ ..] => {
+            let text = rest.get(..u32::from_be_bytes([*a, *b, *c, *d]) as usize).unwrap_or_default();
+            serde_json::from_slice(text).map_err(serde::de::Error::custom)
+        }
         [EXACT, rest @ ..] => T::deserialize(&mut Reader::new(rest)),
         plain => rmp_serde::from_slice(plain),
     })

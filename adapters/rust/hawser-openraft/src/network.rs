@@ -63,7 +63,8 @@ const DEFAULTS: [(&str, &str); 3] = [
 ///
 /// serde writes a `Vec<u8>` as an array of numbers, which makes random data half as large again, and is much slower
 /// to encode and decode than `bytes::Bytes`. Each type reads the other's MessagePack, so you can change one server
-/// after the other. The data of a snapshot is not encoded.
+/// after the other, except inside a flattened field, or an untagged or internally tagged enum. The data of a snapshot
+/// is not encoded.
 ///
 /// # Limits
 ///

@@ -1,55 +1,91 @@
-//! Lists the parts of a value that MessagePack or serde can misread.
+//! Sums up what a value writes at each of its places, so that it can be compared with a decoded copy.
+//!
+//! All elements of a sequence or a map have the same place, because the order of a hash table changes when it is
+//! decoded.
 
-use std::borrow::Cow;
-use std::collections::BTreeMap;
+use super::outline::{hash, mix};
+use std::collections::{BTreeMap, BTreeSet};
 
-/// A named field of a type.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Field {
-    pub(super) name: Cow<'static, str>,
-    /// Empty in a struct, and wherever serde writes a variant like one.
-    pub(super) variant: &'static str,
-    pub(super) owner: &'static str,
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Aspect {
+    /// The types that write there. Often only these distinguish the variants of an untagged enum.
+    Types,
+    Content,
 }
 
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Doubt {
-    /// A `Some` whose content is written as nil, like `None`.
-    SomeOfNil,
-    /// A unit struct, a number of 128 bits, or a value that asks whether the format is human-readable.
-    /// serde can misread these inside a flattened field, or an untagged or internally tagged enum.
-    Buffered,
-    /// The human-readable form of a value, which can say more than the binary one.
-    Text(String),
-    /// A piece of the binary form of a value that has asked, which can say more than the human-readable one. Each
-    /// field and each element of a hash table is a piece of its own, with its position in the rest of the value.
-    Binary { position: usize, bytes: Vec<u8> },
-}
+/// A place, and what is summed up there.
+pub(super) type Key = (u64, Aspect);
 
-/// A doubtful part. It has no index, because the order of a hash table changes when it is decoded.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Part {
-    pub(super) doubt: Doubt,
-    /// The fields that contain the part, the outermost first.
-    pub(super) path: Vec<Field>,
+    sum: u64,
+    /// The number of parts that were written before this one.
+    pub(super) position: usize,
     pub(super) type_name: &'static str,
+    /// The places of the named fields that contain the part, the outermost first.
+    pub(super) fields: Vec<u64>,
 }
 
-impl Part {
-    /// Returns what identifies the part without its content.
-    pub(super) fn place(&self) -> (&[Field], &str) {
-        (&self.path, self.type_name)
-    }
+/// What a census notes.
+#[derive(Clone, Copy, Default, PartialEq)]
+pub(super) enum Detail {
+    /// Only the sum of all content.
+    Total,
+    /// Parts without their types and the order of their bytes. Both can differ between equal values.
+    Lenient,
+    /// Parts with both aspects.
+    #[default]
+    Strict,
 }
 
-/// Returns the parts that one list has more often than the other.
-pub(super) fn differences(sent: &[Part], arrived: &[Part]) -> Vec<Part> {
-    if sent == arrived {
-        return Vec::new();
+#[derive(Default)]
+pub(super) struct Census {
+    detail: Detail,
+    pub(super) total: u64,
+    pub(super) parts: BTreeMap<Key, Part>,
+    /// The type of the value that was begun last.
+    pub(super) type_name: &'static str,
+    /// The places of the named fields that are being written.
+    pub(super) fields: Vec<u64>,
+}
+
+impl Census {
+    pub(super) fn new(detail: Detail) -> Self {
+        Census { detail, ..Default::default() }
     }
-    let mut balances = BTreeMap::<&Part, isize>::new();
-    sent.iter().for_each(|part| *balances.entry(part).or_default() += 1);
-    arrived.iter().for_each(|part| *balances.entry(part).or_default() -= 1);
-    let repeated = |(part, balance): (_, isize)| std::iter::repeat_n(part, balance.unsigned_abs());
-    balances.into_iter().flat_map(repeated).cloned().collect()
+
+    #[cold]
+    pub(super) fn add_type(&mut self, place: u64, name: &str) {
+        if self.detail == Detail::Strict {
+            self.add((place, Aspect::Types), hash(place, name.as_bytes()));
+        }
+    }
+
+    #[cold]
+    pub(super) fn add_content(&mut self, place: u64, bytes: &[u8]) {
+        let any_order = || bytes.iter().map(|&byte| mix(place, byte.into())).fold(0, u64::wrapping_add);
+        match self.detail {
+            Detail::Total => self.total = self.total.wrapping_add(mix(hash(place, bytes), 0)),
+            Detail::Lenient => self.add((place, Aspect::Content), any_order()),
+            Detail::Strict => self.add((place, Aspect::Content), hash(place, bytes)),
+        }
+    }
+
+    fn add(&mut self, key: Key, term: u64) {
+        let (position, type_name) = (self.parts.len(), self.type_name);
+        let new = || Part { sum: 0, position, type_name, fields: self.fields.clone() };
+        let part = self.parts.entry(key).or_insert_with(new);
+        part.sum = part.sum.wrapping_add(mix(term, 0));
+    }
+
+    /// Returns the parts that differ, or that only one census has.
+    pub(super) fn differences<'a>(&'a self, other: &'a Census) -> BTreeMap<Key, &'a Part> {
+        let sum = |census: &Census, key| census.parts.get(key).map(|part| part.sum);
+        let all = other.parts.iter().chain(&self.parts);
+        all.filter(|(key, _)| sum(self, key) != sum(other, key)).map(|(key, part)| (*key, part)).collect()
+    }
+
+    /// Returns the keys of [`Census::differences`].
+    pub(super) fn changed_keys(&self, other: &Census) -> BTreeSet<Key> {
+        self.differences(other).into_keys().collect()
+    }
 }

@@ -6,6 +6,7 @@ use rmp_serde::decode::{Error, ReadRefReader};
 use rmp_serde::MSGPACK_EXT_STRUCT_NAME;
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
+use std::cell::Cell;
 use std::io;
 
 type Result<T> = std::result::Result<T, Error>;
@@ -13,15 +14,29 @@ type Result<T> = std::result::Result<T, Error>;
 /// The most levels of nesting, as in rmp_serde. The limit keeps a peer from exhausting the stack.
 const DEPTH_MAX: usize = 1023;
 
+/// The name by which serde_json's `RawValue` asks for the map that it has written.
+const RAW_VALUE: &str = "$serde_json::private::RawValue";
+
+#[derive(Default)]
 pub(super) struct Reader<'de> {
     /// The bytes that were not read yet.
     pub(super) rest: &'de [u8],
     depth: usize,
+    is_probe: bool,
+    /// True if a type has let the data of a probe decide what it reads, as an untagged enum does.
+    pub(super) is_ambiguous: bool,
+    /// True if a type has asked whether the format is human-readable.
+    pub(super) has_asked: Cell<bool>,
 }
 
 impl<'de> Reader<'de> {
     pub(super) fn new(bytes: &'de [u8]) -> Self {
-        Reader { rest: bytes, depth: 0 }
+        Reader { rest: bytes, ..Default::default() }
+    }
+
+    /// Returns a reader of the plain form that fails as soon as it is ambiguous.
+    pub(super) fn probe(bytes: &'de [u8]) -> Self {
+        Reader { is_probe: true, ..Reader::new(bytes) }
     }
 
     fn peek(&self) -> Result<Marker> {
@@ -77,6 +92,22 @@ impl<'de> Reader<'de> {
         Ok(rmp_serde::Deserializer::from_read_ref(leaf))
     }
 
+    /// Passes the next value to `visitor`, whatever it expects.
+    fn visit<V: Visitor<'de>>(&mut self, visitor: V) -> Result<V::Value> {
+        match self.peek()? {
+            Marker::Reserved => self.deserialize_option(visitor),
+            marker if is_array(marker) => {
+                let length = read_array_len(&mut self.rest)?;
+                self.elements(length, |elements| visitor.visit_seq(elements))
+            }
+            marker if is_map(marker) => {
+                let length = read_map_len(&mut self.rest)?;
+                self.elements(length, |elements| visitor.visit_map(elements))
+            }
+            _ => self.take_leaf()?.deserialize_any(visitor),
+        }
+    }
+
     /// Calls `read` for a value inside another one.
     fn nested<T>(&mut self, read: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
         if self.depth == DEPTH_MAX {
@@ -118,9 +149,18 @@ macro_rules! deserialize_with_hint {
     ($($method:ident($($parameter:ident: $kind:ty),*))*) => {$(
         fn $method<V: Visitor<'de>>(self, $($parameter: $kind,)* visitor: V) -> Result<V::Value> {
             match self.peek()? {
-                marker if is_array(marker) || is_map(marker) => self.deserialize_any(visitor),
+                marker if is_array(marker) || is_map(marker) => self.visit(visitor),
                 _ => self.take_leaf()?.$method($($parameter,)* visitor),
             }
+        }
+    )*};
+}
+
+/// Defines methods whose type expects what was written.
+macro_rules! deserialize_as_written {
+    ($($method:ident($($kind:ty),*))*) => {$(
+        fn $method<V: Visitor<'de>>(self, $(_: $kind,)* visitor: V) -> Result<V::Value> {
+            self.visit(visitor)
         }
     )*};
 }
@@ -128,19 +168,25 @@ macro_rules! deserialize_with_hint {
 impl<'de> Deserializer<'de> for &mut Reader<'de> {
     type Error = Error;
 
+    fn is_human_readable(&self) -> bool {
+        self.has_asked.set(true);
+        !self.is_probe
+    }
+
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
-        match self.peek()? {
-            Marker::Reserved => self.deserialize_option(visitor),
-            marker if is_array(marker) => {
-                let length = read_array_len(&mut self.rest)?;
-                self.elements(length, |elements| visitor.visit_seq(elements))
-            }
-            marker if is_map(marker) => {
-                let length = read_map_len(&mut self.rest)?;
-                self.elements(length, |elements| visitor.visit_map(elements))
-            }
-            _ => self.take_leaf()?.deserialize_any(visitor),
+        if self.is_probe {
+            self.is_ambiguous = true;
+            return Err(Error::Uncategorized(String::new()));
         }
+        self.visit(visitor)
+    }
+
+    fn deserialize_unit_struct<V: Visitor<'de>>(self, _name: &'static str, visitor: V) -> Result<V::Value> {
+        if self.peek()? != Marker::FixArray(0) {
+            return self.visit(visitor);
+        }
+        self.rest = &self.rest[1..];
+        visitor.visit_unit()
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
@@ -155,10 +201,11 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
     }
 
     fn deserialize_newtype_struct<V: Visitor<'de>>(self, name: &'static str, visitor: V) -> Result<V::Value> {
-        if name == MSGPACK_EXT_STRUCT_NAME {
-            return self.take_leaf()?.deserialize_newtype_struct(name, visitor);
+        match name {
+            MSGPACK_EXT_STRUCT_NAME => self.take_leaf()?.deserialize_newtype_struct(name, visitor),
+            RAW_VALUE => self.visit(visitor),
+            _ => visitor.visit_newtype_struct(self),
         }
-        visitor.visit_newtype_struct(self)
     }
 
     fn deserialize_enum<V: Visitor<'de>>(
@@ -182,9 +229,12 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
         deserialize_tuple_struct(name: &'static str, length: usize)
     }
 
-    serde::forward_to_deserialize_any! {
-        bool i8 i16 i32 i64 u8 u16 u32 u64 f32 f64 char str string bytes byte_buf
-        unit unit_struct map struct identifier ignored_any
+    deserialize_as_written! {
+        deserialize_i8() deserialize_i16() deserialize_i32() deserialize_i64() deserialize_f32()
+        deserialize_u8() deserialize_u16() deserialize_u32() deserialize_u64() deserialize_f64()
+        deserialize_bool() deserialize_char() deserialize_str() deserialize_string() deserialize_unit()
+        deserialize_bytes() deserialize_byte_buf() deserialize_identifier() deserialize_ignored_any()
+        deserialize_map() deserialize_struct(&'static str, &'static [&'static str])
     }
 }
 

@@ -91,6 +91,9 @@ macro_rules! in_each_container {
     };
 }
 
+mod json;
+mod variants;
+
 #[test]
 fn some_of_nil_survives_in_each_container() {
     in_each_container!(expect_exact, Some(None::<String>));
@@ -336,15 +339,20 @@ fn type_that_borrows_a_string_is_decoded() {
 }
 
 #[test]
-fn wrong_declared_length_is_refused() {
-    #[derive(Deserialize)]
-    struct Short;
-    impl Serialize for Short {
+fn wrong_declared_length_is_corrected() {
+    #[derive(Debug, PartialEq, Deserialize)]
+    struct Miscounted(Vec<u8>);
+    impl Serialize for Miscounted {
         fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-            to.serialize_seq(Some(1))?.end()
+            let mut list = to.serialize_seq(Some(20))?;
+            self.0.iter().try_for_each(|number| list.serialize_element(number))?;
+            list.end()
         }
     }
-    assert!(encode(&Short).unwrap_err().to_string().contains("wrong length"));
+    for length in [0, 19, 20, 21, 65536] {
+        let bytes = encode(&(Miscounted(vec![7; length]), 1)).unwrap();
+        assert_eq!(bytes, rmp_serde::to_vec_named(&(vec![7; length], 1)).unwrap());
+    }
 }
 
 #[test]

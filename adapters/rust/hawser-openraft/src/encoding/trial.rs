@@ -1,116 +1,206 @@
-//! Chooses the form of a value with doubtful parts, by decoding it as a follower would.
+//! Chooses the form of a value, by decoding it as a follower would and comparing the copy with it.
 
-use super::census::{differences, Doubt, Field, Part};
-use super::writer::{binary_parts, count_somes_of_nil, write_exact, Exact};
-use super::{decode_first, Value, EXACT};
-use std::collections::BTreeSet;
+use super::census::{Census, Detail, Key, Part};
+use super::outline::Outline;
+use super::reader::Reader;
+use super::writer::{self, Style};
+use super::{decode_first, json_form, Value, ENCODED_BYTES_MAX};
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::panic::{catch_unwind, AssertUnwindSafe};
 
 /// A small hash table can have the same order in several decoded copies by chance.
 const DECODINGS_MAX: usize = 32;
 
-/// The parts that differ between a value and its decoded copy, or the reason why there is no copy.
-type Changes = io::Result<Vec<Part>>;
+/// A value as it is written in one style.
+pub(super) struct Written<'a> {
+    pub(super) style: Style,
+    pub(super) bytes: Cow<'a, [u8]>,
+    pub(super) outline: Outline,
+}
 
-/// Returns the exact form of `value` if fewer parts change in it than in `plain`, and otherwise None.
-/// Fails if a part changes even in the better form, unless the type does not read that part.
-pub(super) fn better_form<T: Value>(value: &T, plain: &[u8]) -> io::Result<Option<Vec<u8>>> {
-    let mut marked = BTreeSet::new();
-    // A value without a human-readable form has only the plain one.
-    let Ok(mut exact) = write_exact(value, &marked, None) else {
-        if count_somes_of_nil(value)? != count_somes_of_nil(&decode_first::<T>(plain)?)? {
-            return Err(io::Error::other("it needs the extended form, but has no human-readable form"));
-        }
+fn write(value: &impl Value, style: Style, census: Option<Census>) -> io::Result<Written<'static>> {
+    let mut bytes = Vec::with_capacity(256);
+    let outline = writer::write(&mut bytes, value, ENCODED_BYTES_MAX, &style, census)?;
+    let outline = outline.ok_or_else(|| io::Error::other("it is too large"))?;
+    Ok(Written { style, bytes: bytes.into(), outline })
+}
+
+/// Returns the first form in which `value` arrives unchanged, or None if that is `plain`. Fails if there is none.
+pub(super) fn other_form<T: Value>(
+    value: &T,
+    style: &Style,
+    plain: io::Result<Written>,
+) -> io::Result<Option<Vec<u8>>> {
+    let (plain, exact_style) = (plain.as_ref(), Style { is_exact: true, ..style.clone() });
+    let has_asked = plain.map_or(true, |plain| plain.outline.has_asked.get());
+    let text = || write(value, exact_style.clone(), None).ok();
+    let asked_text = has_asked.then(text).flatten();
+    if let (Err(error), None) = (plain, &asked_text) {
+        return Err(io::Error::other(error.to_string()));
+    }
+    let mut trial = Trial { value, views: plain.into_iter().chain(&asked_text).collect() };
+    if let Some(plain) = plain.ok().filter(|plain| trial.is_equal(&decode_first(&plain.bytes))) {
+        trust_if_direct::<T>(plain);
         return Ok(None);
+    }
+    let exact = match trial.exact_form(exact_style.clone()) {
+        Ok((exact, true)) => return Ok(Some(exact.bytes.into())),
+        other => other.map(|(exact, _)| exact),
     };
-    let in_plain = changes(value, &exact, plain);
-    if in_plain.as_ref().is_ok_and(Vec::is_empty) {
-        return Ok(None);
+    // A copy can have a type with two forms where the value has none, such as a `Uuid` in the place of bytes.
+    let unasked_text = (!has_asked).then(text).flatten();
+    trial.views.extend(&unasked_text);
+    trial.harmless_form(plain.ok(), exact)
+}
+
+/// Decodes a plain form only to see what the type asks of the reader.
+fn probe<T: Value>(plain: &[u8]) -> Reader<'_> {
+    let mut reader = Reader::probe(plain);
+    reader.is_ambiguous |=
+        !catch_unwind(AssertUnwindSafe(|| T::deserialize(&mut reader).is_ok())).unwrap_or(false);
+    reader
+}
+
+/// Trusts the shapes of a value that has arrived in the plain form, unless that could depend on its data.
+fn trust_if_direct<T: Value>(plain: &Written) {
+    if plain.outline.has_asked.get() {
+        return;
     }
-    // Each round marks the places that have lost a `Some` in the last one.
-    let in_exact = loop {
-        let changed = changes(value, &exact, &exact.bytes);
-        let count = marked.len();
-        let suspects = changed.as_ref().unwrap_or(&exact.parts);
-        marked.extend(suspects.iter().filter(|part| part.doubt == Doubt::SomeOfNil).cloned());
-        if marked.len() == count {
-            break changed;
+    let reader = probe::<T>(&plain.bytes);
+    if !reader.is_ambiguous && !reader.has_asked.get() {
+        plain.outline.trust();
+    }
+}
+
+/// Returns the places that `sent` lists more often than `arrived`.
+fn lost(sent: &[u64], arrived: &[u64]) -> Vec<u64> {
+    let mut balances = BTreeMap::<u64, isize>::new();
+    sent.iter().for_each(|&place| *balances.entry(place).or_default() += 1);
+    arrived.iter().for_each(|&place| *balances.entry(place).or_default() -= 1);
+    balances.into_iter().filter(|&(_, balance)| balance > 0).map(|(place, _)| place).collect()
+}
+
+struct Trial<'a, T> {
+    value: &'a T,
+    /// The value in the styles in which it is compared. The binary and the human-readable form of a type can each
+    /// say more than the other one.
+    views: Vec<&'a Written<'a>>,
+}
+
+impl<T: Value> Trial<'_, T> {
+    /// Returns true if `copy` writes the same as the value, except for the order of elements.
+    fn is_equal(&self, copy: &io::Result<T>) -> bool {
+        let Ok(copy) = copy else { return false };
+        let mut has_same_bytes = true;
+        for sent in &self.views {
+            let Ok(copy) = write(copy, sent.style.clone(), None) else { return false };
+            if (copy.outline.sum, &copy.outline.has_asked) != (sent.outline.sum, &sent.outline.has_asked) {
+                return false;
+            }
+            has_same_bytes &= copy.bytes == sent.bytes;
         }
-        exact = write_exact(value, &marked, None)?;
-    };
-    let count = |changes: &Changes| changes.as_ref().map_or(usize::MAX, Vec::len);
-    let is_better = count(&in_exact) < count(&in_plain);
-    let (mut changed, in_other) = if is_better { (in_exact?, in_plain) } else { (in_plain?, in_exact) };
-    // A text that neither form keeps can differ each time that it is written, as a ciphertext does.
-    let is_text = |part: &&Part| matches!(part.doubt, Doubt::Text(_));
-    let other_texts =
-        in_other.as_ref().map(|all| BTreeSet::from_iter(all.iter().filter(is_text).map(Part::place)));
-    changed
-        .retain(|part| !is_text(&part) || other_texts.as_ref().is_ok_and(|all| !all.contains(&part.place())));
-    expect_unread(value, &marked, &changed)?;
-    Ok(is_better.then_some(exact.bytes))
-}
-
-/// Compares `value`, whose exact form is `sent`, with the copy that `bytes` yields.
-fn changes<T: Value>(value: &T, sent: &Exact, bytes: &[u8]) -> Changes {
-    let copy = decode_first::<T>(bytes)?;
-    let arrived = write_exact(&copy, &BTreeSet::new(), None)?;
-    Ok([differences(&sent.parts, &arrived.parts), binary_changes(value, &copy, bytes)?].concat())
-}
-
-/// Returns the parts whose binary form differs in `copy`, which was decoded from `bytes`. Leaves out those that
-/// differ each time they are written or decoded, as a ciphertext or the order of a hash table does.
-fn binary_changes<T: Value>(value: &T, copy: &T, bytes: &[u8]) -> Changes {
-    let (sent, arrived) = (binary_parts(value)?, binary_parts(copy)?);
-    let mut changed = differences(&sent, &arrived);
-    // The plain form carries the binary form itself, so only the type's own decoding can reorder it.
-    let is_plain = bytes.first() != Some(&EXACT);
-    if changed.is_empty() || (is_plain && differences(&unordered(&sent), &unordered(&arrived)).is_empty()) {
-        return Ok(Vec::new());
+        let total = |value| self.census(value, Detail::Total).ok().map(|census| census.total);
+        has_same_bytes || total(self.value).is_some_and(|sent| total(copy) == Some(sent))
     }
-    let mut unsteady = differences(&sent, &binary_parts(value)?);
-    for _ in 0..DECODINGS_MAX {
-        unsteady.extend(differences(&arrived, &binary_parts(&decode_first::<T>(bytes)?)?));
-        let places = BTreeSet::from_iter(unsteady.iter().map(Part::place));
-        changed.retain(|part| !places.contains(&part.place()));
-        if changed.is_empty() {
-            break;
+
+    fn census(&self, value: &T, detail: Detail) -> io::Result<Census> {
+        let mut census = Census::new(detail);
+        for view in &self.views {
+            let written = write(value, view.style.clone(), Some(census))?;
+            census = *written.outline.census.expect("the writer returns its census");
+        }
+        Ok(census)
+    }
+
+    /// Returns the exact form, and whether its copy is equal. Each round marks the places that have lost a `Some`
+    /// in the last one, or else those that have lost bytes.
+    fn exact_form(&self, mut style: Style) -> io::Result<(Written<'static>, bool)> {
+        loop {
+            let sent = write(self.value, style.clone(), None)?;
+            let copy = decode_first(&sent.bytes);
+            if self.is_equal(&copy) {
+                return Ok((sent, true));
+            }
+            let arrived = copy.and_then(|copy| write(&copy, style.clone(), None));
+            let arrived = arrived.map(|arrived| arrived.outline).unwrap_or_default();
+            style.marked_somes.extend(lost(&sent.outline.somes_of_nil, &arrived.somes_of_nil));
+            if style == sent.style {
+                style.listed_blobs.extend(lost(&sent.outline.blobs, &arrived.blobs));
+            }
+            if style == sent.style {
+                return Ok((sent, false));
+            }
         }
     }
-    Ok(changed)
-}
 
-/// Returns binary parts without the order of their bytes.
-fn unordered(parts: &[Part]) -> Vec<Part> {
-    let mut parts = parts.to_vec();
-    for part in &mut parts {
-        if let Doubt::Binary { position, bytes } = &mut part.doubt {
-            *position = 0;
-            bytes.sort_unstable();
+    /// Returns the first form whose copy differs only harmlessly, or None if that is `plain`.
+    fn harmless_form(
+        &self,
+        plain: Option<&Written>,
+        exact: io::Result<Written>,
+    ) -> io::Result<Option<Vec<u8>>> {
+        if let Some(plain) = plain {
+            let detail = if probe::<T>(&plain.bytes).is_ambiguous { Detail::Strict } else { Detail::Lenient };
+            if self.expect_harmless(&plain.bytes, &plain.style, detail).is_ok() {
+                trust_if_direct::<T>(plain);
+                return Ok(None);
+            }
+        }
+        let exact =
+            exact.map_err(|error| io::Error::other(format!("it needs the extended form, but {error}")))?;
+        let check = |bytes: &[u8]| self.expect_harmless(bytes, &exact.style, Detail::Strict);
+        let Err(error) = check(&exact.bytes) else { return Ok(Some(exact.bytes.into())) };
+        json_form(self.value).filter(|json| check(json).is_ok()).map(Some).ok_or(error)
+    }
+
+    /// Fails if a part changes in `bytes`, unless the type does not read it, or it differs each time that it is
+    /// written or decoded, as a ciphertext does. Uses `style` to find the fields that are not read.
+    fn expect_harmless(&self, bytes: &[u8], style: &Style, detail: Detail) -> io::Result<()> {
+        let arrive = |bytes: &[u8]| self.census(&decode_first(bytes)?, detail);
+        let (arrived, sent) = (arrive(bytes)?, self.census(self.value, detail)?);
+        let (mut changed, mut unsteady) = (sent.differences(&arrived), BTreeSet::new());
+        for round in 1..=DECODINGS_MAX {
+            if changed.is_empty() {
+                break;
+            }
+            unsteady.extend(sent.changed_keys(&self.census(self.value, detail)?));
+            unsteady.extend(arrived.changed_keys(&arrive(bytes)?));
+            changed.retain(|key, _| !unsteady.contains(key));
+            if matches!(round, 1 | DECODINGS_MAX) {
+                let fields = BTreeSet::from_iter(changed.values().flat_map(|part| part.fields.clone()));
+                for field in fields {
+                    let Some(copy) = self.spoiled_copy(style, field) else { continue };
+                    let spoiled = self.census(&copy, detail)?;
+                    if !differs_in(field, arrived.differences(&spoiled), &unsteady) {
+                        changed.retain(|_, part| !part.fields.contains(&field));
+                    }
+                }
+            }
+            // Chance adds and removes no part.
+            if changed.keys().any(|key| sent.parts.contains_key(key) != arrived.parts.contains_key(key)) {
+                break;
+            }
+        }
+        match changed.values().min_by_key(|part| part.position) {
+            Some(part) => Err(io::Error::other(format!("a {} would arrive changed", part.type_name))),
+            None => Ok(()),
         }
     }
-    parts
-}
 
-/// Fails unless each changed part is in a field that the type does not read.
-fn expect_unread<T: Value>(value: &T, marked: &BTreeSet<Part>, changed: &[Part]) -> io::Result<()> {
-    let mut unread = BTreeSet::new();
-    for part in changed {
-        if part.path.iter().any(|field| unread.contains(field)) {
-            continue;
-        }
-        let Some(field) = part.path.iter().rfind(|field| is_unread(value, marked, field)) else {
-            return Err(io::Error::other(format!("a {} would arrive changed", part.type_name)));
-        };
-        unread.insert(field);
+    /// Returns the copy that arrives with nonsense in `field`, as it does with `skip_deserializing`. The copy must
+    /// still have the field, because an untagged enum could have taken a variant that lacks it.
+    fn spoiled_copy(&self, style: &Style, field: u64) -> Option<T> {
+        let spoil = |value| write(value, Style { spoiled: Some(field), ..style.clone() }, None).ok();
+        let sent = spoil(self.value)?;
+        let copy = decode_first(&sent.bytes).ok()?;
+        let count = spoil(&copy)?.outline.spoiled_fields;
+        (count > 0 && count == sent.outline.spoiled_fields).then_some(copy)
     }
-    Ok(())
 }
 
-/// Returns true if the type accepts nonsense in `field`, as with `skip_deserializing`. The copy must still have
-/// the field, because an untagged enum could have taken a variant that lacks it.
-fn is_unread<T: Value>(value: &T, marked: &BTreeSet<Part>, field: &Field) -> bool {
-    let spoil = |value: &T| write_exact(value, marked, Some(field));
-    let copy = spoil(value).and_then(|spoiled| decode_first(&spoiled.bytes));
-    copy.and_then(|copy| spoil(&copy)).is_ok_and(|spoiled| spoiled.has_field)
+/// Returns true if one of the differences is in `field`, and is not unsteady.
+fn differs_in(field: u64, differences: BTreeMap<Key, &Part>, unsteady: &BTreeSet<Key>) -> bool {
+    differences.iter().any(|(key, part)| part.fields.contains(&field) && !unsteady.contains(key))
 }

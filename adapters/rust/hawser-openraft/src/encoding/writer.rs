@@ -1,16 +1,16 @@
-//! Writes both forms of the encoding. The plain form has the bytes of `rmp_serde::to_vec_named`.
+//! Writes the plain and the exact form. The plain form has the bytes of `rmp_serde::to_vec_named`.
 
-use super::census::{Doubt, Field, Part};
-use super::{ENCODED_BYTES_MAX, EXACT};
+use super::census::Census;
+use super::outline::{hash, mix, Outline};
+use super::EXACT;
 use rmp::encode::{write_array_len, write_map_len, write_str};
 use rmp::Marker;
 use rmp_serde::encode::Error;
 use rmp_serde::MSGPACK_EXT_STRUCT_NAME;
 use serde::ser::{self, Error as _, Serialize, Serializer};
 use std::any::type_name;
-use std::borrow::Cow;
-use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
+use std::fmt::Display;
 use std::io::{self, Write};
 
 type Result<T = ()> = std::result::Result<T, Error>;
@@ -18,73 +18,45 @@ type Result<T = ()> = std::result::Result<T, Error>;
 /// An extension of MessagePack, which no ordinary type accepts.
 const NONSENSE: [u8; 3] = [0xd4, 0x7f, 0];
 
-/// Appends the plain form to `bytes`, and returns whether the value has doubtful parts. Returns None if they
-/// would exceed `bytes_max`.
-pub(super) fn write_plain(
+// The steps from a place to those inside it that have neither a name nor an index.
+const SOME: u64 = u64::MAX;
+const ELEMENT: u64 = u64::MAX - 1;
+const KEY: u64 = u64::MAX - 2;
+
+/// How a value is written.
+#[derive(Clone, Default, PartialEq)]
+pub(super) struct Style {
+    /// The place of the whole value.
+    pub(super) root: u64,
+    pub(super) is_exact: bool,
+    /// The places at which a `Some` of nil gets a mark.
+    pub(super) marked_somes: BTreeSet<u64>,
+    /// The places at which bytes are written as an array of numbers.
+    pub(super) listed_blobs: BTreeSet<u64>,
+    /// The place of a field that gets nonsense.
+    pub(super) spoiled: Option<u64>,
+}
+
+/// Appends a value to `bytes`, and adds it to `census`. Returns None if the bytes would exceed `bytes_max`.
+#[inline(never)] // A value and its copy must run the same code, so that the names of types have the same addresses.
+pub(super) fn write(
     bytes: &mut Vec<u8>,
     value: &impl Serialize,
     bytes_max: usize,
-) -> Result<Option<bool>> {
-    let mut writer = Writer::new(bytes, bytes_max, None);
-    let result = writer.write(value);
+    style: &Style,
+    census: Option<Census>,
+) -> io::Result<Option<Outline>> {
+    if style.is_exact {
+        bytes.push(EXACT);
+    }
+    let output = Limited { bytes, bytes_max, exceeded: false };
+    let mut writer = Writer { output, style, outline: Outline::default() };
+    writer.outline.census = census.map(Box::new);
+    let result = writer.write_element(style.root, value);
     if writer.output.exceeded || writer.output.bytes.len() > bytes_max {
         return Ok(None);
     }
-    result.map(|()| Some(writer.has_doubts.get()))
-}
-
-/// Returns how many `Some` the plain form of a value writes like `None`.
-pub(super) fn count_somes_of_nil(value: &impl Serialize) -> io::Result<usize> {
-    let mut bytes = Vec::new();
-    let mut writer = Writer::new(&mut bytes, ENCODED_BYTES_MAX, None);
-    writer.write(value).map_err(io::Error::other)?;
-    Ok(writer.somes_of_nil)
-}
-
-/// The exact form of a value.
-pub(super) struct Exact {
-    pub(super) bytes: Vec<u8>,
-    pub(super) parts: Vec<Part>,
-    /// True if the value has the field that was to be spoiled.
-    pub(super) has_field: bool,
-}
-
-/// Writes the exact form, with a mark at each `Some` in `marked`, and with nonsense in the field `spoiled`.
-pub(super) fn write_exact(
-    value: &impl Serialize,
-    marked: &BTreeSet<Part>,
-    spoiled: Option<&Field>,
-) -> io::Result<Exact> {
-    let mut bytes = Vec::with_capacity(256);
-    bytes.push(EXACT);
-    let mut survey = Survey { marked: Some(marked), spoiled, ..Default::default() };
-    Writer::new(&mut bytes, ENCODED_BYTES_MAX, Some(&mut survey)).write(value).map_err(io::Error::other)?;
-    Ok(Exact { bytes, parts: survey.parts.into_inner(), has_field: survey.has_field })
-}
-
-/// Returns the binary form of the parts of a value that ask whether the format is human-readable.
-pub(super) fn binary_parts(value: &impl Serialize) -> io::Result<Vec<Part>> {
-    let (mut bytes, mut survey) = (Vec::new(), Survey { is_binary: true, ..Default::default() });
-    Writer::new(&mut bytes, ENCODED_BYTES_MAX, Some(&mut survey)).write(value).map_err(io::Error::other)?;
-    survey.parts.get_mut().retain(|part| matches!(part.doubt, Doubt::Binary { .. }));
-    Ok(survey.parts.into_inner())
-}
-
-/// The state that the plain form does not need.
-#[derive(Default)]
-struct Survey<'a> {
-    /// True for [`binary_parts`], and false for the exact form.
-    is_binary: bool,
-    /// With `is_binary`, the position of the outermost unfinished value that has asked.
-    binary_start: Cell<Option<usize>>,
-    marked: Option<&'a BTreeSet<Part>>,
-    spoiled: Option<&'a Field>,
-    /// The fields that are being written.
-    path: Vec<Field>,
-    parts: RefCell<Vec<Part>>,
-    /// The length of the output when a value has last asked whether the format is human-readable.
-    asked_at: Cell<usize>,
-    has_field: bool,
+    result.map(|()| Some(writer.outline)).map_err(io::Error::other)
 }
 
 /// Refuses bytes beyond a limit, before they are copied.
@@ -133,106 +105,77 @@ impl Kind {
     }
 }
 
-struct Writer<'a, 's> {
+struct Writer<'a> {
     output: Limited<'a>,
-    /// None in the plain form.
-    survey: Option<&'a mut Survey<'s>>,
-    /// The type of the value that was begun last.
-    type_name: &'static str,
-    has_doubts: Cell<bool>,
-    somes_of_nil: usize,
+    style: &'a Style,
+    outline: Outline,
 }
 
-impl<'a, 's> Writer<'a, 's> {
-    fn new(bytes: &'a mut Vec<u8>, bytes_max: usize, survey: Option<&'a mut Survey<'s>>) -> Self {
-        let output = Limited { bytes, bytes_max, exceeded: false };
-        Writer { output, survey, type_name: "", has_doubts: Cell::new(false), somes_of_nil: 0 }
+impl<'a> Writer<'a> {
+    #[inline]
+    fn write<T: Serialize + ?Sized>(&mut self, place: u64, value: &T) -> Result {
+        self.outline.enter(place, type_name::<T>());
+        value.serialize(self)
     }
 
+    /// Writes a value that has a shape of its own.
     #[inline]
-    fn write<T: Serialize + ?Sized>(&mut self, value: &T) -> Result {
-        self.type_name = type_name::<T>();
-        if self.survey.as_ref().is_none_or(|survey| survey.binary_start.get().is_some()) {
-            return value.serialize(self);
-        }
-        let start = self.output.bytes.len();
-        value.serialize(&mut *self)?;
-        self.cut(start, type_name::<T>());
-        self.survey.as_ref().inspect(|survey| survey.binary_start.set(None));
+    fn write_element<T: Serialize + ?Sized>(&mut self, place: u64, value: &T) -> Result {
+        let outer = self.outline.begin_shape();
+        self.write(place, value)?;
+        self.outline.end_shape(outer);
         Ok(())
     }
 
-    /// Inside the binary form of a value that has asked, turns the output from `start` on into a part.
-    fn cut(&mut self, start: usize, type_name: &'static str) {
-        if let Some(outer) = self.survey.as_ref().and_then(|survey| survey.binary_start.get()) {
-            let bytes = self.output.bytes.split_off(start);
-            self.type_name = type_name;
-            self.doubt(Doubt::Binary { position: start.saturating_sub(outer), bytes });
-        }
-    }
-
-    /// Records a doubtful part of the current value. Returns true if it gets a mark.
-    #[cold]
-    fn doubt(&self, doubt: Doubt) -> bool {
-        self.has_doubts.set(true);
-        let Some(survey) = &self.survey else { return false };
-        let part = Part { doubt, path: survey.path.clone(), type_name: self.type_name };
-        let is_marked = survey.marked.is_some_and(|marked| marked.contains(&part));
-        survey.parts.borrow_mut().push(part);
-        is_marked
-    }
-
-    /// Notes that the value has `field`. Returns true if it gets nonsense.
-    fn meet(&mut self, field: &Field) -> bool {
-        let survey = self.survey.as_mut().filter(|survey| survey.spoiled == Some(field));
-        survey.map(|survey| survey.has_field = true).is_some()
-    }
-
-    /// Writes the content of a field in a survey.
-    fn write_field<T: Serialize + ?Sized>(&mut self, field: Field, value: &T) -> Result {
-        if self.meet(&field) {
+    /// Writes the content of a named field.
+    #[inline]
+    fn write_field<T: Serialize + ?Sized>(&mut self, place: u64, value: &T) -> Result {
+        if self.style.spoiled == Some(place) {
+            self.outline.spoiled_fields += 1;
             return self.output.write_all(&NONSENSE).map_err(Error::custom);
         }
-        if let Some(survey) = &mut self.survey {
-            survey.path.push(field);
+        if let Some(census) = &mut self.outline.census {
+            census.fields.push(place);
         }
-        let start = self.output.bytes.len();
-        self.write(value)?;
-        self.cut(start, type_name::<T>());
-        if let Some(survey) = &mut self.survey {
-            survey.path.pop();
+        self.write(place, value)?;
+        if let Some(census) = &mut self.outline.census {
+            census.fields.pop();
         }
         Ok(())
     }
 
-    /// Returns the serializer for a value that contains no other one.
+    /// Lets rmp_serde write a value that contains no other one.
     #[inline]
-    fn leaf(&mut self) -> rmp_serde::Serializer<&mut Limited<'a>> {
-        rmp_serde::Serializer::new(&mut self.output)
+    fn leaf(
+        &mut self,
+        kind: &'static str,
+        write: impl FnOnce(&mut rmp_serde::Serializer<&mut Limited<'a>>) -> Result,
+    ) -> Result {
+        let start = self.output.bytes.len();
+        write(&mut rmp_serde::Serializer::new(&mut self.output))?;
+        self.outline.add_type(kind);
+        if let Some(census) = &mut self.outline.census {
+            census.add_content(self.outline.place, &self.output.bytes[start..]);
+        }
+        Ok(())
     }
 
     #[inline]
-    fn begin(&mut self, kind: Kind, declared: Option<usize>) -> Result<Compound<'_, 'a, 's>> {
-        if let Some(length) = declared {
-            kind.write_header(&mut self.output, length)?;
+    fn begin(&mut self, kind: Kind, name: &'static str, length: Option<usize>) -> Result<Compound<'_, 'a>> {
+        let (header, declared, place) = (self.output.bytes.len(), length.unwrap_or(0), self.outline.place);
+        kind.write_header(&mut self.output, declared)?;
+        self.outline.add_type(name);
+        if let Some(census) = &mut self.outline.census {
+            census.add_content(place, &[kind as u8]);
         }
-        let (start, owner) = (self.output.bytes.len(), self.type_name);
-        Ok(Compound {
-            writer: self,
-            kind,
-            start,
-            declared,
-            length: 0,
-            owner,
-            variant: "",
-            key: None,
-            is_ordered: true,
-        })
+        let header = header..self.output.bytes.len();
+        Ok(Compound { writer: self, kind, header, declared, length: 0, place, field: None, outer_shape: 0 })
     }
 
     /// Begins a variant with content, which is a map from its name to that content.
     #[inline]
     fn begin_variant(&mut self, name: &str) -> Result {
+        self.outline.place = hash(self.outline.place, name.as_bytes());
         Kind::Map.write_header(&mut self.output, 1)?;
         Ok(write_str(&mut self.output, name)?)
     }
@@ -242,70 +185,61 @@ macro_rules! serialize_leaves {
     ($($method:ident($kind:ty))*) => {$(
         #[inline]
         fn $method(self, value: $kind) -> Result {
-            self.leaf().$method(value)
+            self.leaf(stringify!($kind), |to| to.$method(value))
         }
     )*};
 }
 
-impl<'w, 'a, 's> Serializer for &'w mut Writer<'a, 's> {
+impl<'w, 'a> Serializer for &'w mut Writer<'a> {
     type Ok = ();
     type Error = Error;
-    type SerializeSeq = Compound<'w, 'a, 's>;
-    type SerializeTuple = Compound<'w, 'a, 's>;
-    type SerializeTupleStruct = Compound<'w, 'a, 's>;
-    type SerializeTupleVariant = Compound<'w, 'a, 's>;
-    type SerializeMap = Compound<'w, 'a, 's>;
-    type SerializeStruct = Compound<'w, 'a, 's>;
-    type SerializeStructVariant = Compound<'w, 'a, 's>;
+    type SerializeSeq = Compound<'w, 'a>;
+    type SerializeTuple = Compound<'w, 'a>;
+    type SerializeTupleStruct = Compound<'w, 'a>;
+    type SerializeTupleVariant = Compound<'w, 'a>;
+    type SerializeMap = Compound<'w, 'a>;
+    type SerializeStruct = Compound<'w, 'a>;
+    type SerializeStructVariant = Compound<'w, 'a>;
 
     serialize_leaves! {
-        serialize_i8(i8) serialize_i16(i16) serialize_i32(i32) serialize_i64(i64)
-        serialize_u8(u8) serialize_u16(u16) serialize_u32(u32) serialize_u64(u64)
+        serialize_i8(i8) serialize_i16(i16) serialize_i32(i32) serialize_i64(i64) serialize_i128(i128)
+        serialize_u8(u8) serialize_u16(u16) serialize_u32(u32) serialize_u64(u64) serialize_u128(u128)
         serialize_f32(f32) serialize_f64(f64) serialize_bool(bool)
-        serialize_char(char) serialize_bytes(&[u8])
+        serialize_char(char) serialize_str(&str)
     }
 
     fn is_human_readable(&self) -> bool {
-        self.doubt(Doubt::Buffered);
-        let Some(survey) = &self.survey else { return false };
-        survey.asked_at.set(self.output.bytes.len());
-        if survey.is_binary && survey.binary_start.get().is_none() {
-            survey.binary_start.set(Some(self.output.bytes.len()));
+        self.outline.has_asked.set(true);
+        self.style.is_exact
+    }
+
+    fn collect_str<T: Display + ?Sized>(self, value: &T) -> Result {
+        self.outline.add_type(type_name::<T>());
+        self.serialize_str(&value.to_string())
+    }
+
+    fn serialize_bytes(self, value: &[u8]) -> Result {
+        if self.style.is_exact {
+            self.outline.blobs.push(self.outline.place);
+            if self.style.listed_blobs.contains(&self.outline.place) {
+                return self.leaf("bytes", |to| to.collect_seq(value));
+            }
         }
-        !survey.is_binary
-    }
-
-    #[inline]
-    fn serialize_str(self, value: &str) -> Result {
-        if self.survey.as_ref().is_some_and(|survey| survey.asked_at.get() == self.output.bytes.len()) {
-            self.doubt(Doubt::Text(value.into()));
-        }
-        self.leaf().serialize_str(value)
-    }
-
-    fn serialize_i128(self, value: i128) -> Result {
-        self.doubt(Doubt::Buffered);
-        self.leaf().serialize_i128(value)
-    }
-
-    fn serialize_u128(self, value: u128) -> Result {
-        self.doubt(Doubt::Buffered);
-        self.leaf().serialize_u128(value)
+        self.leaf("bytes", |to| to.serialize_bytes(value))
     }
 
     #[inline]
     fn serialize_none(self) -> Result {
-        self.leaf().serialize_none()
+        self.leaf("none", |to| to.serialize_none())
     }
 
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result {
-        let start = self.output.bytes.len();
-        self.write(value)?;
-        let first = self.output.bytes.get(start).copied().map(Marker::from_u8);
-        if matches!(first, Some(Marker::Null | Marker::Reserved)) {
-            self.type_name = type_name::<Option<&T>>();
-            self.somes_of_nil += 1;
-            if self.doubt(Doubt::SomeOfNil) {
+        let (start, place) = (self.output.bytes.len(), self.outline.place);
+        self.write(mix(place, SOME), value)?;
+        let first = || self.output.bytes.get(start).copied().map(Marker::from_u8);
+        if self.style.is_exact && matches!(first(), Some(Marker::Null | Marker::Reserved)) {
+            self.outline.somes_of_nil.push(place);
+            if self.style.marked_somes.contains(&place) {
                 self.output.bytes.insert(start, Marker::Reserved.to_u8());
             }
         }
@@ -314,180 +248,175 @@ impl<'w, 'a, 's> Serializer for &'w mut Writer<'a, 's> {
 
     #[inline]
     fn serialize_unit(self) -> Result {
-        self.leaf().serialize_unit()
+        self.leaf("unit", |to| to.serialize_unit())
     }
 
     fn serialize_unit_struct(self, name: &'static str) -> Result {
-        self.doubt(Doubt::Buffered);
-        match self.survey {
-            None => self.leaf().serialize_unit_struct(name),
-            Some(_) => self.serialize_unit(),
+        match self.style.is_exact {
+            true => self.leaf(name, |to| to.serialize_unit()),
+            false => self.leaf(name, |to| to.serialize_unit_struct(name)),
         }
     }
 
     #[inline]
-    fn serialize_unit_variant(self, _enum: &'static str, _index: u32, name: &'static str) -> Result {
-        self.serialize_str(name)
+    fn serialize_unit_variant(self, owner: &'static str, _index: u32, name: &'static str) -> Result {
+        self.outline.place = hash(self.outline.place, name.as_bytes());
+        self.leaf(owner, |to| to.serialize_str(name))
     }
 
     fn serialize_newtype_struct<T: Serialize + ?Sized>(self, name: &'static str, value: &T) -> Result {
         if name == MSGPACK_EXT_STRUCT_NAME {
-            return self.leaf().serialize_newtype_struct(name, value);
+            return self.leaf(name, |to| to.serialize_newtype_struct(name, value));
         }
-        self.write(value)
+        self.outline.add_type(name);
+        self.write(self.outline.place, value)
     }
 
     fn serialize_newtype_variant<T: Serialize + ?Sized>(
         self,
-        _enum: &'static str,
+        owner: &'static str,
         _index: u32,
         name: &'static str,
         value: &T,
     ) -> Result {
+        self.outline.add_type(owner);
         self.begin_variant(name)?;
-        self.write(value)
+        self.write(self.outline.place, value)
     }
 
     #[inline]
-    fn serialize_seq(self, length: Option<usize>) -> Result<Compound<'w, 'a, 's>> {
-        self.begin(Kind::Array, length)
+    fn serialize_seq(self, length: Option<usize>) -> Result<Compound<'w, 'a>> {
+        self.begin(Kind::Array, "sequence", length)
     }
 
     fn collect_seq<I: IntoIterator<Item: Serialize>>(self, items: I) -> Result {
-        let is_hashed = |name: &str| name.split('<').next().is_some_and(|outer| outer.contains("hash"));
-        let is_ordered = self.survey.is_none() || !is_hashed(type_name::<I::IntoIter>());
         let mut items = items.into_iter();
-        let (least, most) = items.size_hint();
-        let mut list =
-            Compound { is_ordered, ..self.begin(Kind::Array, most.filter(|&most| most == least))? };
-        items.try_for_each(|item| list.add_value(&item))?;
+        let mut list = self.begin(Kind::Array, type_name::<I>(), Some(items.size_hint().0))?;
+        items.try_for_each(|item| list.add_element(&item))?;
         list.finish()
     }
 
     #[inline]
-    fn serialize_tuple(self, length: usize) -> Result<Compound<'w, 'a, 's>> {
-        self.begin(Kind::Array, Some(length))
+    fn serialize_tuple(self, length: usize) -> Result<Compound<'w, 'a>> {
+        self.begin(Kind::Array, "tuple", Some(length))
     }
 
     #[inline]
-    fn serialize_tuple_struct(self, _name: &'static str, length: usize) -> Result<Compound<'w, 'a, 's>> {
-        self.begin(Kind::Array, Some(length))
+    fn serialize_tuple_struct(self, name: &'static str, length: usize) -> Result<Compound<'w, 'a>> {
+        self.begin(Kind::Array, name, Some(length))
     }
 
     #[inline]
     fn serialize_tuple_variant(
         self,
-        _enum: &'static str,
+        owner: &'static str,
         _index: u32,
         name: &'static str,
         length: usize,
-    ) -> Result<Compound<'w, 'a, 's>> {
+    ) -> Result<Compound<'w, 'a>> {
         self.begin_variant(name)?;
-        self.begin(Kind::Array, Some(length))
+        self.begin(Kind::Array, owner, Some(length))
     }
 
     #[inline]
-    fn serialize_map(self, length: Option<usize>) -> Result<Compound<'w, 'a, 's>> {
-        Ok(Compound { is_ordered: false, ..self.begin(Kind::Map, length)? })
+    fn serialize_map(self, length: Option<usize>) -> Result<Compound<'w, 'a>> {
+        self.begin(Kind::Map, "map", length)
+    }
+
+    fn collect_map<K: Serialize, V: Serialize, I: IntoIterator<Item = (K, V)>>(self, entries: I) -> Result {
+        let mut entries = entries.into_iter();
+        let mut map = self.begin(Kind::Map, type_name::<I>(), Some(entries.size_hint().0))?;
+        entries.try_for_each(|(key, value)| ser::SerializeMap::serialize_entry(&mut map, &key, &value))?;
+        map.finish()
     }
 
     #[inline]
-    fn serialize_struct(self, _name: &'static str, length: usize) -> Result<Compound<'w, 'a, 's>> {
-        self.begin(Kind::Map, Some(length))
+    fn serialize_struct(self, name: &'static str, length: usize) -> Result<Compound<'w, 'a>> {
+        self.begin(Kind::Map, name, Some(length))
     }
 
     #[inline]
     fn serialize_struct_variant(
         self,
-        _enum: &'static str,
+        owner: &'static str,
         _index: u32,
         name: &'static str,
         length: usize,
-    ) -> Result<Compound<'w, 'a, 's>> {
+    ) -> Result<Compound<'w, 'a>> {
         self.begin_variant(name)?;
-        Ok(Compound { variant: name, ..self.begin(Kind::Map, Some(length))? })
+        self.begin(Kind::Map, owner, Some(length))
     }
 }
 
 /// An array or a map that is being written.
-struct Compound<'w, 'a, 's> {
-    writer: &'w mut Writer<'a, 's>,
+struct Compound<'w, 'a> {
+    writer: &'w mut Writer<'a>,
     kind: Kind,
-    /// The position of the first element.
-    start: usize,
-    /// The length in the header, or None if the header must be inserted at the end.
-    declared: Option<usize>,
+    header: std::ops::Range<usize>,
+    /// The length in the header. A `Serialize` need not know its length, and JSON tolerates a wrong one.
+    declared: usize,
     length: usize,
-    owner: &'static str,
-    variant: &'static str,
-    /// The last key of a map in the exact form, if it is the name of a field.
-    key: Option<String>,
-    /// False if a decoded copy can have another order.
-    is_ordered: bool,
+    place: u64,
+    /// The place of the next value of a map, if its key is the name of a field.
+    field: Option<u64>,
+    /// The shape that continues after the current entry of a map.
+    outer_shape: u64,
 }
 
-impl Compound<'_, '_, '_> {
+impl Compound<'_, '_> {
     #[inline]
-    fn field(&self, name: Cow<'static, str>) -> Field {
-        Field { name, variant: self.variant, owner: self.owner }
-    }
-
-    fn add_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result {
-        self.writer.write(value)?;
-        self.end_element();
-        Ok(())
-    }
-
-    #[inline]
-    fn end_element(&mut self) {
+    fn add_element<T: Serialize + ?Sized>(&mut self, value: &T) -> Result {
         self.length += 1;
-        if !self.is_ordered {
-            self.writer.cut(self.start, self.owner);
-        }
+        self.writer.write_element(mix(self.place, ELEMENT), value)
     }
 
+    #[inline]
+    fn add_indexed<T: Serialize + ?Sized>(&mut self, value: &T) -> Result {
+        self.length += 1;
+        self.writer.write(mix(self.place, self.length as u64), value)
+    }
+
+    #[inline]
     fn add_field<T: Serialize + ?Sized>(&mut self, name: &'static str, value: &T) -> Result {
         write_str(&mut self.writer.output, name)?;
-        if self.writer.survey.is_none() {
-            return self.add_value(value);
-        }
         self.length += 1;
-        self.writer.write_field(self.field(name.into()), value)
+        self.writer.write_field(hash(self.place, name.as_bytes()), value)
     }
 
     #[inline]
     fn finish(self) -> Result {
-        match self.declared {
-            Some(declared) if declared == self.length => Ok(()),
-            // A follower would take the following values for elements, or the reverse.
-            Some(_) => Err(Error::custom("its Serialize has declared a wrong length")),
-            None => self.insert_header(),
+        if self.declared == self.length {
+            return Ok(());
         }
+        self.replace_header()
     }
 
-    fn insert_header(self) -> Result {
-        let bytes = &mut *self.writer.output.bytes;
-        let end = bytes.len();
-        self.kind.write_header(bytes, self.length)?;
-        let header_bytes = bytes.len() - end;
-        bytes[self.start..].rotate_right(header_bytes);
+    fn replace_header(self) -> Result {
+        let mut header = io::Cursor::new([0; 5]);
+        self.kind.write_header(&mut header, self.length)?;
+        let length = usize::try_from(header.position()).map_err(Error::custom)?;
+        self.writer.output.bytes.splice(self.header, header.into_inner().into_iter().take(length));
         Ok(())
     }
 }
 
 macro_rules! serialize_compounds {
     ($($kind:ident::$method:ident($($name:ident)?) => $add:ident;)*) => {$(
-        impl ser::$kind for Compound<'_, '_, '_> {
+        impl ser::$kind for Compound<'_, '_> {
             type Ok = ();
             type Error = Error;
 
+            #[inline]
             fn $method<T: Serialize + ?Sized>(&mut self, $($name: &'static str,)? value: &T) -> Result {
                 self.$add($($name,)? value)
             }
 
-            $(fn skip_field(&mut self, $name: &'static str) -> Result {
-                self.writer.meet(&self.field($name.into()));
-                Ok(())
+            $(#[inline]
+            fn skip_field(&mut self, $name: &'static str) -> Result {
+                match self.writer.style.spoiled {
+                    Some(place) if place == hash(self.place, $name.as_bytes()) => self.add_field($name, &()),
+                    _ => Ok(()),
+                }
             })?
 
             #[inline]
@@ -499,32 +428,37 @@ macro_rules! serialize_compounds {
 }
 
 serialize_compounds! {
-    SerializeSeq::serialize_element() => add_value;
-    SerializeTuple::serialize_element() => add_value;
-    SerializeTupleStruct::serialize_field() => add_value;
-    SerializeTupleVariant::serialize_field() => add_value;
+    SerializeSeq::serialize_element() => add_element;
+    SerializeTuple::serialize_element() => add_indexed;
+    SerializeTupleStruct::serialize_field() => add_indexed;
+    SerializeTupleVariant::serialize_field() => add_indexed;
     SerializeStruct::serialize_field(name) => add_field;
     SerializeStructVariant::serialize_field(name) => add_field;
 }
 
-impl ser::SerializeMap for Compound<'_, '_, '_> {
+impl ser::SerializeMap for Compound<'_, '_> {
     type Ok = ();
     type Error = Error;
 
     fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result {
-        let start = self.writer.output.bytes.len();
-        self.writer.write(key)?;
         // serde writes a struct with a flattened field as a map. Only such a map has keys of the type `str`.
-        if self.writer.survey.is_some() && type_name::<T>() == type_name::<str>() {
-            self.key = rmp_serde::from_slice(&self.writer.output.bytes[start..]).ok();
+        if type_name::<T>() != type_name::<str>() {
+            self.outer_shape = self.writer.outline.begin_shape();
+            return self.writer.write(mix(self.place, KEY), key);
         }
+        let start = self.writer.output.bytes.len();
+        self.writer.write(mix(self.place, KEY), key)?;
+        self.field = Some(hash(self.place, &self.writer.output.bytes[start..]));
         Ok(())
     }
 
     fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result {
-        let Some(name) = self.key.take() else { return self.add_value(value) };
-        self.writer.write_field(self.field(name.into()), value)?;
-        self.end_element();
+        self.length += 1;
+        if let Some(place) = self.field.take() {
+            return self.writer.write_field(place, value);
+        }
+        self.writer.write(mix(self.place, ELEMENT), value)?;
+        self.writer.outline.end_shape(self.outer_shape);
         Ok(())
     }
 
