@@ -79,11 +79,11 @@ pub(crate) fn take_message<C: RaftTypeConfig>(
             1 => entry_bytes_max,
             _ => payload_bytes_max(count).unwrap_or(0).saturating_sub(bytes).min(entry_bytes_max),
         };
-        let Some(data) = encode_within(entry, room)? else {
-            if message.entries.is_empty() {
-                return Ok(None);
-            }
-            break;
+        let data = match encode_within(entry, room) {
+            Ok(Some(data)) => data,
+            // The earlier entries are sent, and this one is the first of the next message.
+            _ if count > 1 => break,
+            other => return other.map(|_| None),
         };
         bytes += data.len();
         message.entries.push(Entry { term, index: log_id_of::<C>(entry).index + 1, kind: 0, data });
@@ -201,5 +201,42 @@ impl Origin {
             ..Default::default()
         };
         sender.send(self.node, self.group, message)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use openraft::type_config::alias::EntryOf;
+    use openraft::{testing::log_id, EntryPayload, Vote};
+
+    #[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
+    #[serde(untagged)]
+    pub enum Number {
+        Small(u8),
+        Large(u64),
+    }
+
+    impl std::fmt::Display for Number {
+        fn fmt(&self, f: &mut std::fmt::Formatter) -> std::fmt::Result {
+            write!(f, "{self:?}")
+        }
+    }
+
+    openraft::declare_raft_types!(Types: D = Number, R = (), Node = ());
+
+    #[test]
+    fn message_ends_before_entry_that_would_arrive_changed() {
+        let numbers = [Number::Small(1), Number::Large(300), Number::Large(1), Number::Small(1)];
+        let entry = |(index, number)| EntryOf::<Types> {
+            log_id: log_id::<Types>(1, 1, index),
+            payload: EntryPayload::Normal(number),
+        };
+        let (vote, entries) = (Vote::new_committed(1, 1), (0..).zip(numbers).map(entry).collect());
+        let mut append = Append::<Types> { vote, prev_log_id: None, leader_commit: None, entries };
+        let mut take = || take_message(1, &mut append, 1 << 20, 1 << 20, |_| Some(1 << 20));
+        assert_eq!(take().unwrap().unwrap().entries.len(), 2);
+        assert!(take().unwrap_err().to_string().contains("Number would arrive changed"));
+        assert_eq!(append.entries.len(), 2);
     }
 }

@@ -21,11 +21,12 @@ pub(crate) fn take_part<C: RaftTypeConfig>(
     let mut taken = 0;
     while taken < append.entries.len() && (taken == 0 || part.len() < bytes_max) {
         let before = part.len();
-        write(&mut part, &append.entries[taken])?;
-        if taken > 0 && part.len() > bytes_max {
+        let written = write(&mut part, &append.entries[taken]);
+        if taken > 0 && (written.is_err() || part.len() > bytes_max) {
             part.truncate(before);
             break;
         }
+        written?;
         taken += 1;
     }
     remove_entries(append, taken);

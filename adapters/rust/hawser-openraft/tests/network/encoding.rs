@@ -34,8 +34,17 @@ impl hawser_openraft::Address for Sparse {}
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(untagged)]
 pub enum Untagged {
-    Delete { delete: String },
-    Create { create: String },
+    Delete {
+        delete: String,
+    },
+    Create {
+        create: String,
+    },
+    /// serde reads this as `Delete`.
+    Rename {
+        delete: String,
+        create: String,
+    },
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -215,6 +224,28 @@ async fn huge_entry_is_refused_before_it_is_copied() {
     let mut old = old_follower().await;
     let result = old.client.append_entries(append(vec![EntryPayload::Normal(Command::Huge)]), option()).await;
     assert!(result.unwrap_err().to_string().contains("a value is too large"));
+    assert!(old.requests.is_empty());
+}
+
+/// Returns an append whose second entry would arrive changed.
+fn append_with_misread_entry() -> AppendEntriesRequest<Types> {
+    let rename = Untagged::Rename { delete: "old".into(), create: "new".into() };
+    let commands = [Command::Sparse(sparse()), Command::Untagged(rename), Command::Sparse(sparse())];
+    append(commands.map(EntryPayload::Normal).into())
+}
+
+#[tokio::test]
+async fn call_ends_before_entry_that_would_arrive_changed() {
+    let (mut old, mut sent) = (old_follower().await, append_with_misread_entry());
+    let response = to_vec_named(&StreamAppendResult::<Types>::Ok(Some(log_id::<Types>(5)))).unwrap();
+    let (result, data) = tokio::join!(
+        old.client.append_entries(sent.clone(), option()),
+        respond(&mut old.requests, &response)
+    );
+    let _ = result.unwrap();
+    assert!(data.ends_with(&to_vec_named(&sent.entries.remove(0)).unwrap()));
+    let error = old.client.append_entries(sent, option()).await.unwrap_err().to_string();
+    assert!(error.contains("would arrive changed"), "{error}");
     assert!(old.requests.is_empty());
 }
 
