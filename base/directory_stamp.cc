@@ -79,6 +79,7 @@ absl::Status DirectoryStamp::Changed() const {
 
 absl::StatusOr<DirectoryStamp::Entries> DirectoryStamp::Walk(size_t entries_max) const {
   namespace fs = std::filesystem;
+  const size_t root_bytes = (fs::path(path_) / "").native().size();
   Entries entries;
   std::error_code error;
   const fs::recursive_directory_iterator end;
@@ -86,7 +87,7 @@ absl::StatusOr<DirectoryStamp::Entries> DirectoryStamp::Walk(size_t entries_max)
        !error && each != end && entries.size() < entries_max; each.increment(error)) {
     const std::string& path = each->path().native();
     DirectoryEntry& entry = entries.emplace_back();
-    entry.name = each->path().lexically_relative(path_);
+    entry.name = path.substr(root_bytes);
     if (lstat(path.c_str(), &entry.state) != 0) {
       const int number = errno;
       return absl::ErrnoToStatus(number, absl::StrCat("cannot stat ", path));

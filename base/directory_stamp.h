@@ -31,7 +31,7 @@ struct DirectoryEntry {
 // Each ArchiveReader has one instance. Thread-safe. All methods that return no field can block.
 class DirectoryStamp {
  public:
-  static constexpr size_t kEntriesAtOnce = 256;
+  static constexpr size_t kEntriesAtOnce = 128;
 
   explicit DirectoryStamp(std::string path);
 

@@ -218,6 +218,7 @@ class Node {
     return settings;
   }
 
+  // A real store notes the deletion on its disk, and does not add the replica after a restart.
   void DeleteShard(GroupId group) {
     network_.RemoveGroup(group);
     WorkerOf(group).shards.erase(group);

@@ -56,8 +56,9 @@ class ContentReader {
 // Takes the content that this node receives. Implemented by the application.
 //
 // The transport calls Write and Finish on the thread of the event loop, and not again before `done`
-// was called. If the transfer fails, the transport destroys the writer without a successful Finish.
-// It destroys the writer when no `done` is outstanding, on any thread.
+// was called. Transport::SetExecutor moves the Finish of calls to its executor. If the transfer
+// fails, the transport destroys the writer without a successful Finish. It destroys the writer when
+// no `done` is outstanding, on any thread.
 class ContentWriter {
  public:
   // Can be called on any thread, also after the transport has gone. If it is destroyed without a

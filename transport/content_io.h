@@ -40,8 +40,8 @@ std::unique_ptr<ContentReader> ReadMemory(absl::string_view bytes, Hold hold);
 using ContentFinished = absl::AnyInvocable<void(std::string content, ContentWriter::Done done) &&>;
 using ContentStored = absl::AnyInvocable<void(std::string path, ContentWriter::Done done) &&>;
 
-// Returns a writer that collects up to `bytes_max` bytes, and then passes them to `finished` on the
-// thread of the event loop.
+// Returns a writer that collects up to `bytes_max` bytes, and then passes them to `finished` inside
+// its Finish.
 std::unique_ptr<ContentWriter> WriteMemory(size_t bytes_max, ContentFinished finished);
 
 // Returns true if the container and the machine have free memory for a buffer to grow from `bytes`
@@ -97,11 +97,12 @@ std::unique_ptr<ContentWriter> WriteNewFile(std::string directory, CallExecutor 
 // Like ReadFile, for a directory such as a checkpoint of RocksDB, with all files and directories
 // below it. Their names and bytes are sent, but no owners, modes or times. The transfer fails if
 // the tree has anything else, such as a symbolic link, or if it changes after this call. A hard
-// link that is added or removed elsewhere is no change. This function looks at up to 256 entries,
+// link that is added or removed elsewhere is no change. This function looks at up to 128 entries,
 // and leaves the others to `executor`. Before Linux 6.13, it then also waits for the next tick.
+// Changes show in the times of files, which a write to an existing mapping need not set.
 //
-// The transfer also fails if the tree has an empty file named LOCK. A database creates that file
-// when it opens a directory, whose state can then be later than the snapshot's index.
+// The transfer also fails if the tree has an empty file named LOCK. RocksDB, LevelDB and Pebble
+// create it when they open a directory, whose state can then be later than the snapshot's index.
 std::unique_ptr<ContentReader> ReadDirectory(std::string path, CallExecutor executor);
 
 // Like WriteNewFile, for the content of ReadDirectory: `stored` gets the path of a new directory in

@@ -428,8 +428,9 @@ absl::Status Transport::RegisterEndpoint(absl::string_view endpoint, EndpointHan
 
 absl::Status Transport::RegisterContentEndpoint(absl::string_view endpoint, ContentHandler handler,
                                                 EndpointOptions options) {
-  if (impl_->deferred != nullptr && !options.executor)
+  if (impl_->deferred != nullptr && !options.executor) {
     handler = impl_->deferred->Defer(std::move(handler));
+  }
   return impl_->RegisterEndpoint(endpoint, std::move(handler), std::move(options));
 }
 

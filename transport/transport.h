@@ -121,8 +121,8 @@ class Transport {
   // Returns at most about 200 ms after `patience` has passed, unless a callback takes longer. If an
   // RDMA device does not respond, Stop waits 1 s for it, and longer only while the device may read
   // payloads that are sent without a copy. No message is delivered after `patience`, and no
-  // callback runs after Stop has returned. Further calls have no effect. Inside a callback, Stop
-  // returns immediately and takes effect at the end of the turn.
+  // callback runs after Stop has returned. Further calls have no effect. Inside a callback of the
+  // event loop, Stop returns immediately and takes effect at the end of the turn.
   void Stop(absl::Duration patience);
 
   // --- Peers ---

@@ -229,8 +229,10 @@ class RaftGroups : private RaftHandler {
   }
 
   // Takes the group's ConfState: after AddGroup, after each applied change, and after each
-  // installed snapshot. `index` is that of the entry or snapshot from which the state comes, or 0
-  // if the replica has applied nothing. A state is ignored if an earlier one had a higher index.
+  // installed snapshot. `index` is that of the entry or snapshot from which the state comes. It is
+  // 0 only for a group's first members, and for an empty state. A state is ignored if an earlier
+  // one had a higher index. If you have not stored the index of your latest state, begin with the
+  // state of the Raft's snapshot.
   //
   // A replica that has left all lists of a later state is removed: its messages are dropped from
   // now on, and its on_removed runs. Its id cannot return to the group. Sync the commit index of a

@@ -114,8 +114,10 @@ class RaftNetwork {
   }
 
   // Takes the Raft's ConfState: at the start, after each applied change, and after each installed
-  // snapshot. `index` is that of the entry or snapshot from which the state comes, or 0 if the Raft
-  // has applied nothing. A state is ignored if an earlier one had a higher index.
+  // snapshot. `index` is that of the entry or snapshot from which the state comes. It is 0 only for
+  // the first members, and for an empty state. A state is ignored if an earlier one had a higher
+  // index. If you have not stored the index of your latest state, begin with the state of the
+  // Raft's snapshot.
   //
   // A member that has left all lists of a later state is removed: its connections are refused from
   // now on, and its on_removed runs when a majority of the voters refuses them. Its id cannot be

@@ -144,6 +144,29 @@ TEST_F(RaftCallsTest, CallWithContentThatIsCancelledBeforeItsHandlerLeavesNoTran
   EXPECT_TRUE(server_->transport()->Describe().transfers.empty());
 }
 
+TEST_F(RaftCallsTest, WriterOutlivesItsFinishAlthoughAnotherThreadEndsTheCall) {
+  Begin();
+  auto capture = std::make_shared<int>();
+  const std::weak_ptr<int> alive = capture;
+  bool has_finished = false;
+  auto writer = WriteMemory(100, [this, alive, &has_finished, capture = std::move(capture)](
+                                     const std::string&, ContentWriter::Done done) {
+    const std::weak_ptr<int> own = alive;
+    Transport* const client = client_->transport();
+    has_finished = true;
+    std::thread([&done] { std::exchange(done, nullptr)(absl::AbortedError("refused")); }).join();
+    EXPECT_TRUE(WaitUntil([client] { return client->Describe().transfers.empty(); }));
+    client->Describe();  // The turn that has ended the transfer is over.
+    EXPECT_FALSE(own.expired());
+  });
+  client_->transport()->CallWithContent(2, "copy", "", {ReadMemory("up", {}), std::move(writer)},
+                                        absl::InfiniteFuture(), Done());
+  EXPECT_TRUE(WaitUntil([&] {
+    for (Groups* const each : {server_.get(), client_.get()}) each->Deliver(0);
+    return has_finished;
+  }));
+}
+
 TEST_F(RaftCallsTest, HandlerWithAnExecutorNeedsNoDeliver) {
   EndpointOptions options;
   options.executor = [](absl::AnyInvocable<void() &&> work) { std::move(work)(); };

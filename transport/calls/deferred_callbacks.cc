@@ -14,13 +14,14 @@ class DeferredWriter final : public ContentWriter {
   void Write(absl::string_view bytes, Lease lease, Done done) override {
     writer_->Write(bytes, std::move(lease), std::move(done));
   }
-  // `done` keeps this object.
+  // Another thread can call `done`, and so destroy this object, while the writer still runs.
   void Finish(Done done) override {
-    executor_([this, done = std::move(done)]() mutable { writer_->Finish(std::move(done)); });
+    executor_(
+        [writer = writer_, done = std::move(done)]() mutable { writer->Finish(std::move(done)); });
   }
 
  private:
-  const std::unique_ptr<ContentWriter> writer_;
+  const std::shared_ptr<ContentWriter> writer_;
   const CallExecutor executor_;
 };
 

@@ -77,7 +77,7 @@ class Membership {
   // whole has lists that Hawser cannot read, and so proves the absence of nobody.
   std::optional<MemberChange> Update(const Configuration& lists, uint64_t index, bool is_whole) {
     if (index < index_) return std::nullopt;
-    const bool is_later = std::exchange(index_, index) < index;
+    const uint64_t index_before = std::exchange(index_, index);
     lists_ = lists;
     is_whole_ = is_whole;
     const std::set<uint64_t> ids = IdsOf(lists);
@@ -86,9 +86,11 @@ class Membership {
     if (!is_whole) return change;
     const std::set<uint64_t> before = std::exchange(whole_ids_, ids);
     // etcd-raft's Bootstrap writes an entry for each first member, and applies them one by one.
-    const bool begins_log = index == 1 && ids.size() == 1;
+    // Only a joint change can take several members away.
+    const bool loses_several = before.size() > 2 && lists.voters_outgoing.empty();
+    const bool begins_log = ids.size() == 1 && (index == 1 || (index_before == 0 && loses_several));
     // A replica that is joining replays a history in which it had no part.
-    if (is_later && !begins_log && !ids.empty() && before.count(self_) != 0) {
+    if (index > index_before && !begins_log && !ids.empty() && before.count(self_) != 0) {
       absl::c_set_difference(before, ids, std::back_inserter(change.departed));
       departed_.insert(change.departed.begin(), change.departed.end());
     }

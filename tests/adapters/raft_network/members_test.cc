@@ -29,7 +29,7 @@ Ids RemovedAt(NodeId self, const History& history) {
 // Like RemovedAt, for states in the order of the log.
 Ids RemovedBy(NodeId self, const std::vector<Configuration>& states) {
   History history;
-  for (const Configuration& each : states) history.emplace_back(10 * history.size(), each);
+  for (const Configuration& each : states) history.emplace_back(10 + history.size(), each);
   return RemovedAt(self, history);
 }
 
@@ -58,7 +58,6 @@ TEST(MajorityKnowsTest, OnlyTheOtherVotersCount) {
 
 TEST(MembershipTest, SnapshotCanSkipSeveralChanges) {
   EXPECT_EQ(RemovedBy(1, {Voters({1, 2, 3}), Voters({1, 4})}), (Ids{2, 3}));
-  EXPECT_EQ(RemovedBy(1, {Voters({1, 2, 3}), Voters({1})}), (Ids{2, 3}));
 }
 
 TEST(MembershipTest, ReplayFromTheFirstEntryRemovesNobody) {
@@ -71,6 +70,7 @@ TEST(MembershipTest, ReplayFromTheFirstEntryRemovesNobody) {
       EXPECT_EQ(RemovedAt(self, history), Ids{});
     }
   }
+  EXPECT_EQ(RemovedAt(1, {{0, Voters({1, 2, 3})}, {2, Voters({1})}}), Ids{});
   EXPECT_EQ(RemovedBy(1, {Voters({1, 2}), Voters({})}), Ids{});
 }
 
