@@ -35,6 +35,7 @@ JOINED_PACKAGES = [
     "tests/bench",
     "tests/codec",
     "tests/integration",
+    "tests/integration/etcd_raft",
     "tests/sim",
     "tests/support",
     "tests/tools/hawserctl",

@@ -26,7 +26,7 @@ _built_directory = rule(
     attrs = {"script": attr.label(executable = True, cfg = "target", mandatory = True)},
 )
 
-def hawser_programs(name, script, data = [], tags = []):
+def hawser_programs(name, script, data = [], tags = [], uses_hawser = True):
     """Creates the directory `name`, which a script fills.
 
     Args:
@@ -34,18 +34,20 @@ def hawser_programs(name, script, data = [], tags = []):
       script: a Python program that gets the path of the directory.
       data: what the script reads, apart from an installation of Hawser and the member programs.
       tags: the tags of the directory.
+      uses_hawser: False if the script needs neither an installation nor the member programs.
     """
+    hawser = [
+        "//build_defs:machine_digest",
+        "//tests/situations:members",
+        "//tools/packaging:files",
+        "//tools/packaging:installer",
+    ]
     py_binary(
         name = name + "_script",
         testonly = True,
         srcs = [script, "//tests/packaging:installed.py"],
         main = script,
-        data = data + [
-            "//build_defs:machine_digest",
-            "//tests/situations:members",
-            "//tools/packaging:files",
-            "//tools/packaging:installer",
-        ],
+        data = data + (hawser if uses_hawser else ["//tests/situations:toolchains.py"]),
     )
     _built_directory(
         name = name,

@@ -14,7 +14,11 @@ at random (shared_loop_environment.cc).
 load("//build_defs:cc.bzl", "hawser_cc_test")
 load("//build_defs:joined.bzl", "renamed_program_test")
 
-_DEPS = [":card_environment", ":shared_loop_environment", ":tested_link"]
+_DEPS = [
+    "//tests/integration:card_environment",
+    "//tests/integration:shared_loop_environment",
+    "//tests/integration:tested_link",
+]
 _ON_CARD = {"HAWSER_TEST_LINK": "card"}
 _SHARED = {"HAWSER_TEST_LOOP": "shared"}
 

@@ -117,7 +117,7 @@ PARTS = (
          also=_QUICK_SIMULATED),
     Part("simulation", "clusters, peers, calls and transfers on simulated networks and NICs",
          (*_below("tests/sim", "tests/support"), *_SIMULATED), without=_INSTRUCTION_TESTS),
-    Part("integration", "nodes on gRPC and on the emulated card, TLS, proxies and other gRPC peers",
+    Part("integration", "nodes on both links, TLS, proxies, gRPC peers, etcd-raft and RocksDB",
          (*_below("adapters/raft_network", "tools/streamdump", "tests/adapters/raft_network",
                   "tests/integration", "tests/tools/streamdump"),
           *_WITH_SOCKETS)),
@@ -190,6 +190,9 @@ THREADED_TESTS = [
 # Those that a release adds. Tests with a single thread cannot have data races.
 THREADED_TESTS_OF_RELEASE = [
     "//tests/admin:status_poller_test", "//tests/integration/...",
+    # ThreadSanitizer cannot see the atomics of Debian's RocksDB.
+    "-//tests/integration/etcd_raft:rocksdb_test",
+    "-//tests/integration/etcd_raft:rocksdb_card_test",
     # The libraft adapter runs on one thread; only this test of it uses several.
     "//tests/adapters/libraft:raft_io_loop_test",
     "//tests/bench/card:sweep_test",

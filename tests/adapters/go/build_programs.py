@@ -10,7 +10,8 @@ import toolchains  # noqa: E402
 from builds import Build  # noqa: E402
 
 MODULES = ("adapters/go", "adapters/go/hashicorp", "tests/bench/card/go",
-           "tests/situations/hashicorp", "tests/situations/porcupine")
+           "tests/integration/etcd_raft/server", "tests/situations/hashicorp",
+           "tests/situations/porcupine")
 
 
 def build(out: str, sources: str, prefix: str) -> None:
