@@ -7,7 +7,7 @@ import unittest
 import installed
 
 # The sources of each page. examples_test, go_test and rust_test compile them with an installed
-# Hawser and run them.
+# Hawser and run them. tests/integration/etcd_raft runs those for RocksDB.
 SOURCES = {
     "README.md": ("examples/ready_loop.cc",),
     "docs/c_api.md": ("examples/snapshot_pipe.c",),
@@ -16,6 +16,9 @@ SOURCES = {
     "docs/many_groups.md": ("examples/shards.cc",),
     "docs/openraft.md": ("adapters/rust/hawser-openraft/examples/three_servers.rs",
                          "adapters/rust/hawser-openraft/tests/network/programs.rs"),
+    "docs/rocksdb.md": ("examples/rocksdb_own_database.h", "examples/rocksdb_shard.h",
+                        "examples/rocksdb_shared_database.h", "examples/shard_snapshots.h",
+                        "tests/integration/etcd_raft/replica.cc"),
     "docs/rust.md": ("adapters/rust/hawser/examples/echo.rs",
                      "adapters/rust/hawser/examples/shared_port.rs"),
 }
