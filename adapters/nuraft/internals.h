@@ -39,13 +39,18 @@ class NuRaftInternals {
   // that is already scheduled there runs once more on those.
   static void UseTimers(::nuraft::raft_server* server,
                         const ::nuraft::ptr<::nuraft::delayed_task_scheduler>& timers) {
+    ::nuraft::context& context = ContextOf(server);
     {
-      ::nuraft::context& context = ContextOf(server);
+      const std::lock_guard<std::mutex> lock(context.ctx_lock_);
+      if (context.scheduler_ == timers || HasEnded(*server)) return;
+    }
+    const NuRaftInternals locked(server);
+    {
+      // NuRaft reads the member under either lock, and takes the two in this order.
       const std::lock_guard<std::mutex> lock(context.ctx_lock_);
       if (context.scheduler_ == timers || HasEnded(*server)) return;
       context.scheduler_ = timers;
     }
-    const NuRaftInternals locked(server);
     const auto former = std::exchange(server->*&Access::scheduler_, timers);
     auto& election = server->*&Access::election_task_;
     if (election == nullptr) return;
