@@ -37,9 +37,10 @@
  * round trip takes longer than a tick.
  *
  * A follower of libraft 0.22 misses the commit of a change of members if other new entries precede
- * the change in its append, or if the next change arrives with that commit. The adapter therefore
- * passes such appends in parts. It also corrects the members in a snapshot that libraft takes
- * before it has noted such a commit.
+ * the change in its append, or if the next change arrives before or with that commit. The adapter
+ * therefore passes such appends in parts, and commits a change before it passes the next one, which
+ * proves that commit. It also corrects the members in a snapshot that libraft takes before it has
+ * noted such a commit.
  *
  * Disks. A leader of libraft 0.22 refuses entries with RAFT_NOSPACE while a majority has reserved
  * less than raft_set_capacity_threshold. Each follower applies its own threshold, from the time at

@@ -360,6 +360,17 @@ std::optional<MessageView> SplitBeforeChange(MessageView* message) {
   return std::nullopt;
 }
 
+std::optional<MessageView> HeartbeatBeforeChange(const MessageView& append,
+                                                 raft_index uncommitted) {
+  // The response to a needless heartbeat could make a leader send TimeoutNow too early.
+  if (uncommitted == 0 || !BeginsWithChange(append)) return std::nullopt;
+  MessageView heartbeat = append;
+  heartbeat.entries = {};
+  if (uncommitted <= append.index)
+    heartbeat.commit = std::max<uint64_t>(append.commit, uncommitted);
+  return heartbeat;
+}
+
 void FreeRaftMessage(raft_message* message) {
   if (message->type == RAFT_IO_APPEND_ENTRIES && message->append_entries.n_entries > 0) {
     raft_free(message->append_entries.entries[0].batch);

@@ -71,6 +71,13 @@ bool BeginsWithChange(const MessageView& message);
 // before that change, and returns them as an append of their own.
 std::optional<MessageView> SplitBeforeChange(MessageView* message);
 
+// Returns the heartbeat that a follower needs before `append`, if `append` begins with a change of
+// members and the follower has an uncommitted change at the index `uncommitted`, which is 0 without
+// one. A leader appends a change only after the previous one is committed, so the heartbeat commits
+// an earlier change even if the commit index of a restarted leader is lower. The follower rejects
+// the heartbeat unless its log matches the leader's up to `append`.
+std::optional<MessageView> HeartbeatBeforeChange(const MessageView& append, raft_index uncommitted);
+
 // Frees the memory of a message from RaftMessageOfView that was not passed to libraft.
 void FreeRaftMessage(raft_message* message);
 

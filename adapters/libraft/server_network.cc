@@ -480,19 +480,17 @@ void ServerNetwork::OnMessage(NodeId from, GroupId group, const MessageView& vie
 #ifdef HAWSER_LIBRAFT_0_22
   // A follower of libraft 0.22 sees a change of members committed only if the change begins an
   // append, and if the next change comes after that commit. Otherwise it stores the old members in
-  // its snapshots, and as a leader can refuse all further changes.
+  // its snapshots, rolls back past the change, and as a leader can refuse all further changes.
+  const auto pass = [&](const MessageView& part) {
+    const raft_index uncommitted = server()->configuration_uncommitted_index;
+    if (const std::optional<MessageView> heartbeat = HeartbeatBeforeChange(part, uncommitted)) {
+      Receive(from, group, *heartbeat);
+    }
+    Receive(from, group, part);
+  };
   MessageView rest = view;
-  if (BeginsWithChange(view) && server()->configuration_uncommitted_index != 0) {
-    // The heartbeat commits the previous change. Without such a change it is left out, because the
-    // response to it can make a leader send TimeoutNow too early.
-    MessageView heartbeat = view;
-    heartbeat.entries = {};
-    Receive(from, group, heartbeat);
-  }
-  while (const std::optional<MessageView> part = SplitBeforeChange(&rest)) {
-    Receive(from, group, *part);
-  }
-  Receive(from, group, rest);
+  while (const std::optional<MessageView> part = SplitBeforeChange(&rest)) pass(*part);
+  pass(rest);
 #else
   Receive(from, group, view);
 #endif

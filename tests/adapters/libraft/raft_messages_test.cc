@@ -6,6 +6,7 @@
 #include <deque>
 #include <random>
 #include <string>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
@@ -329,6 +330,29 @@ TEST(RaftMessagesTest, SplitLetsEachChangeOfMembersBeginAnAppend) {
   EXPECT_TRUE(BeginsWithChange(rest));
   rest.entries.remove_prefix(1);
   EXPECT_FALSE(BeginsWithChange(rest));
+}
+
+TEST(RaftMessagesTest, HeartbeatBeforeAChangeCommitsOnlyAnEarlierChange) {
+  raft_entry entries[2] = {{21, RAFT_CHANGE, {}, nullptr}, {21, RAFT_COMMAND, {}, nullptr}};
+  raft_message sent{};
+  sent.type = RAFT_IO_APPEND_ENTRIES;
+  sent.append_entries = Append(10, entries, 2);
+  sent.append_entries.prev_log_term = 20;
+  sent.append_entries.leader_commit = 5;
+  ViewParts parts;
+  MessageView append;
+  ASSERT_TRUE(ViewOfRaftMessage(kSender, sent, 2, &parts, &append).ok());
+  const std::pair<raft_index, uint64_t> commits[] = {{3, 5}, {7, 7}, {10, 10}, {11, 5}};
+  for (const auto& [uncommitted, commit] : commits) {
+    const MessageView heartbeat = HeartbeatBeforeChange(append, uncommitted).value();
+    EXPECT_EQ(heartbeat.commit, commit) << uncommitted;
+    EXPECT_EQ(heartbeat.index, 10u);
+    EXPECT_EQ(heartbeat.log_term, 20u);
+    EXPECT_TRUE(heartbeat.entries.empty());
+  }
+  EXPECT_FALSE(HeartbeatBeforeChange(append, 0).has_value());
+  append.entries.remove_prefix(1);
+  EXPECT_FALSE(HeartbeatBeforeChange(append, 7).has_value());
 }
 
 // libraft does not validate messages, so the adapter must refuse malformed ones from a peer.
