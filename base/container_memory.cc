@@ -21,7 +21,10 @@ struct MemoryCgroup {
   std::string directory;
   uint64_t limit_bytes = 0;
   bool is_version_1 = false;
+  bool only_throttles = false;  // The kernel ends no process at this limit.
 };
+
+uint64_t Remainder(uint64_t bytes, uint64_t taken) { return bytes - std::min(bytes, taken); }
 
 uint64_t MachineBytes() { return static_cast<uint64_t>(sysconf(_SC_PHYS_PAGES)) * getpagesize(); }
 
@@ -52,8 +55,11 @@ std::vector<MemoryCgroup> LimitedCgroups(const std::string& root) {
     if (const std::optional<uint64_t> limit = NumberInFile(directory + "memory.limit_in_bytes")) {
       cgroups.push_back({directory, *limit, /*is_version_1=*/true});
     }
-    for (const char* const name : {"memory.max", "memory.high"}) {
-      if (const auto limit = NumberInFile(directory + name)) cgroups.push_back({directory, *limit});
+    if (const std::optional<uint64_t> limit = NumberInFile(directory + "memory.max")) {
+      cgroups.push_back({directory, *limit});
+    }
+    if (const std::optional<uint64_t> limit = NumberInFile(directory + "memory.high")) {
+      cgroups.push_back({directory, *limit, /*is_version_1=*/false, /*only_throttles=*/true});
     }
   }
   if (cgroups.empty() || !cgroups.back().is_version_1) return cgroups;
@@ -77,13 +83,14 @@ uint64_t ReclaimableBytes(const MemoryCgroup& cgroup) {
          NumberInFile(cgroup.directory + "memory.kmem.usage_in_bytes").value_or(0);
 }
 
-bool CgroupHasRoom(const MemoryCgroup& cgroup, uint64_t bytes) {
-  if (bytes > cgroup.limit_bytes) return false;
+// Returns the free memory of `cgroup`, or `bytes_max` if that is less.
+uint64_t CgroupFreeBytes(const MemoryCgroup& cgroup, uint64_t bytes_max) {
   const char* const name = cgroup.is_version_1 ? "memory.usage_in_bytes" : "memory.current";
-  const uint64_t used = NumberInFile(cgroup.directory + name).value_or(0);
-  const uint64_t allowed = cgroup.limit_bytes - bytes;
+  uint64_t used = NumberInFile(cgroup.directory + name).value_or(0);
   // The kernel can be slow to provide memory.stat of a cgroup that contains many others.
-  return used <= allowed || used - allowed <= ReclaimableBytes(cgroup);
+  if (Remainder(cgroup.limit_bytes, used) >= bytes_max) return bytes_max;
+  used = Remainder(used, ReclaimableBytes(cgroup));
+  return std::min(bytes_max, Remainder(cgroup.limit_bytes, used));
 }
 
 }  // namespace
@@ -94,12 +101,18 @@ uint64_t ContainerMemoryBytes(const std::string& root) {
   return bytes;
 }
 
-bool ContainerHasRoom(uint64_t bytes, const std::string& root) {
+uint64_t ContainerFreeBytes(uint64_t bytes_max, const std::string& root) {
   // MemAvailable would take the cache of ZFS for used memory.
   const uint64_t used = 1024 * SumInFile(root + "/proc/meminfo", {"AnonPages:", "Shmem:"});
-  if (bytes > MachineBytes() - std::min(used, MachineBytes())) return false;
-  return absl::c_all_of(LimitedCgroups(root),
-                        [bytes](const MemoryCgroup& each) { return CgroupHasRoom(each, bytes); });
+  uint64_t bytes = std::min(bytes_max, Remainder(MachineBytes(), used));
+  for (const MemoryCgroup& each : LimitedCgroups(root)) {
+    if (!each.only_throttles) bytes = CgroupFreeBytes(each, bytes);
+  }
+  return bytes;
+}
+
+bool ContainerHasRoom(uint64_t bytes, const std::string& root) {
+  return ContainerFreeBytes(bytes, root) == bytes;
 }
 
 }  // namespace hawser

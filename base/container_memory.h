@@ -12,8 +12,12 @@ namespace hawser {
 // machine if that is less. Reads /proc and /sys below `root`.
 uint64_t ContainerMemoryBytes(const std::string& root = "");
 
-// Returns true if the machine and each of the process's cgroups have `bytes` bytes free now. Caches
-// that the kernel can reclaim count as free, and swap does not. Reads /proc and /sys below `root`.
+// Returns how much memory is free now in the machine and in each of the process's cgroups, or
+// `bytes_max` if that is less. Caches that the kernel can reclaim count as free, and swap does not.
+// Ignores memory.high, at which the kernel only throttles. Reads /proc and /sys below `root`.
+uint64_t ContainerFreeBytes(uint64_t bytes_max, const std::string& root = "");
+
+// Returns true if ContainerFreeBytes finds `bytes` bytes.
 bool ContainerHasRoom(uint64_t bytes, const std::string& root = "");
 
 }  // namespace hawser

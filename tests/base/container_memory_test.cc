@@ -22,6 +22,7 @@ class ContainerMemoryTest : public ::testing::Test {
   void ExpectFree(uint64_t bytes) const {
     EXPECT_TRUE(ContainerHasRoom(bytes, root_.Path("")));
     EXPECT_FALSE(ContainerHasRoom(bytes + 1, root_.Path("")));
+    EXPECT_EQ(ContainerFreeBytes(UINT64_MAX, root_.Path("")), bytes);
   }
 
   const TestDirectory root_;
@@ -46,6 +47,14 @@ TEST_F(ContainerMemoryTest, LimitAtWhichTheKernelThrottlesApplies) {
   Write("sys/fs/cgroup/service/memory.max", "max\n");
   Write("sys/fs/cgroup/service/memory.high", "40000000\n");
   EXPECT_EQ(Bytes(), 40000000u);
+}
+
+TEST_F(ContainerMemoryTest, LimitAtWhichTheKernelThrottlesDoesNotLowerTheFreeMemory) {
+  Write("proc/self/cgroup", "0::/service\n");
+  Write("sys/fs/cgroup/service/memory.max", "9000\n");
+  Write("sys/fs/cgroup/service/memory.high", "4000\n");
+  Write("sys/fs/cgroup/service/memory.current", "4000\n");
+  ExpectFree(5000);
 }
 
 TEST_F(ContainerMemoryTest, Version1IsFoundInASharedHierarchy) {
