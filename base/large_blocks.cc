@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/container_memory.h"
+#include "base/fillable_bytes.h"
 #include "base/monotonic.h"
 #include "base/mutex.h"
 
@@ -213,6 +214,17 @@ bool CanMapMemory(size_t bytes) {
 bool CanFillMemory(size_t bytes, size_t new_bytes) {
   return new_bytes / kCheckedBytesMin <= bytes / kCheckedBytesMin ||
          LeavesFreeMemory(new_bytes - bytes);
+}
+
+size_t FillableBytes(size_t bytes_max) {
+  ReleaseIdleBlocks(/*idle_ns=*/0);
+  try {
+    uint64_t reserved = kHeadroomBytes;
+    for (const Block& block : GrantedBlocks::All().List()) reserved += UnfilledBytes(block);
+    return std::max(ContainerFreeBytes(reserved + bytes_max), reserved) - reserved;
+  } catch (const std::bad_alloc&) {
+    return 0;
+  }
 }
 
 void* AllocateBlock(size_t bytes) {

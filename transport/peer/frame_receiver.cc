@@ -6,6 +6,7 @@
 #include "absl/base/attributes.h"
 #include "absl/base/optimization.h"
 #include "absl/strings/str_cat.h"
+#include "base/fillable_bytes.h"
 #include "base/large_blocks.h"
 #include "base/log.h"
 #include "transport/memory/message_pool.h"
@@ -53,10 +54,15 @@ bool HasMemoryForCopy(size_t bytes) {
   return CanMapMemory(bytes);
 }
 
-// Returns true if a message of `bytes` bytes could be received now, and pass HasMemoryForCopy.
-bool HasMemoryForMessage(size_t bytes, int mapped_copies) {
-  return CanMapMemory(bytes * mapped_copies) &&
-         (bytes < kCheckedBytesMin || CanFillMemory(0, 3 * bytes));
+// Returns about the largest size up to `bytes` of a message that could be received now, and pass
+// HasMemoryForCopy. Reads the free memory only once, because that blocks the loop.
+size_t FitMessage(size_t bytes, int mapped_copies) {
+  const size_t fillable = bytes < kCheckedBytesMin ? 0 : FillableBytes(3 * bytes);
+  const auto fits = [&](size_t size) {
+    return (size < kCheckedBytesMin || 3 * size <= fillable) && CanMapMemory(size * mapped_copies);
+  };
+  while (bytes > ReceiveLimit::kBytesMin && !fits(bytes)) bytes -= bytes / 8;
+  return bytes;
 }
 
 // Returns a Lease on `buffer`, which can be null.
@@ -80,7 +86,7 @@ FrameReceiver::FrameReceiver(Turn* turn, AdmissionControl* admission, const Code
       calls_(calls),
       decoders_{MessageDecoder(limits), MessageDecoder(limits), MessageDecoder(limits)},
       run_(limits),
-      limit_(turn->options().message_bytes_max, &HasMemoryForMessage),
+      limit_(turn->options().message_bytes_max, &FitMessage),
       budget_(admission->budget()) {}
 
 bool FrameReceiver::has_fragments() const {

@@ -21,9 +21,10 @@ class ReceiveLimit {
   // The lowest limit, which leaves room for the calls of transfers.
   static constexpr uint32_t kBytesMin = 128 * 1024;
 
-  // `has_memory` returns true if that many copies of a message can be allocated now.
-  ReceiveLimit(uint32_t bytes_max, bool (*has_memory)(size_t bytes, int copies))
-      : bytes_max_(bytes_max), has_memory_(has_memory), bytes_(bytes_max) {}
+  // `fit` returns about the largest size up to `bytes` of which `copies` copies can be allocated
+  // now.
+  ReceiveLimit(uint32_t bytes_max, size_t (*fit)(size_t bytes, int copies))
+      : bytes_max_(bytes_max), fit_(fit), bytes_(bytes_max) {}
 
   uint32_t bytes() const { return bytes_; }
 
@@ -59,12 +60,11 @@ class ReceiveLimit {
 
   // Returns about the largest size up to `bytes` for which there is memory.
   uint32_t Fit(uint32_t bytes) const {
-    while (bytes > kBytesMin && !has_memory_(bytes, copies_)) bytes -= bytes / 8;
-    return std::max(bytes, kBytesMin);
+    return std::max(static_cast<uint32_t>(fit_(bytes, copies_)), kBytesMin);
   }
 
   const uint32_t bytes_max_;
-  bool (*const has_memory_)(size_t, int);
+  size_t (*const fit_)(size_t, int);
   uint32_t bytes_;
   uint32_t failed_bytes_ = 0;
   int copies_ = 1;
