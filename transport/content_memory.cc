@@ -1,5 +1,7 @@
 // The reader and the writer of content in memory.
 
+#include <algorithm>
+#include <atomic>
 #include <cstddef>
 #include <memory>
 #include <string>
@@ -61,7 +63,8 @@ class MemoryWriter final : public ContentWriter {
           absl::StrCat("the content has more than ", bytes_max_, " bytes")));
     }
     const size_t size = content_.size() + bytes.size();
-    if (!Reserve(&content_, size) || !HasMemoryToGrow(content_.size(), size)) {
+    // From the size 0, the first segment would not count toward the growth of all writers.
+    if (!Reserve(&content_, size) || !HasMemoryToGrow(std::max<size_t>(content_.size(), 1), size)) {
       return std::move(done)(absl::ResourceExhaustedError("there is no memory for the content"));
     }
     content_.append(bytes.data(), bytes.size());
@@ -86,6 +89,18 @@ std::unique_ptr<ContentWriter> WriteMemory(size_t bytes_max, ContentFinished fin
   return std::make_unique<MemoryWriter>(bytes_max, std::move(finished));
 }
 
-bool HasMemoryToGrow(size_t bytes, size_t new_bytes) { return CanFillMemory(bytes, new_bytes); }
+bool HasMemoryToGrow(size_t bytes, size_t new_bytes) {
+  // Each message asks for a new buffer, so that case shares no state between threads.
+  if (bytes == 0 || new_bytes <= bytes) return CanFillMemory(bytes, new_bytes);
+  // All buffers share one headroom, so their growth counts as that of one buffer. A refusal leaves
+  // the count unchanged: no buffer passes the next multiple of kCheckedBytesMin without a check.
+  static std::atomic<size_t> unchecked_bytes{0};
+  const size_t growth = new_bytes - bytes;
+  size_t before = unchecked_bytes.load();
+  do {
+    if (!CanFillMemory(before, before + growth)) return false;
+  } while (!unchecked_bytes.compare_exchange_weak(before, (before + growth) % kCheckedBytesMin));
+  return true;
+}
 
 }  // namespace hawser

@@ -31,7 +31,8 @@ class GrowingBuffer {
     // The content may fit although twice the capacity does not.
     const bool fits = length <= capacity_ || Reserve(std::max(length, 2 * capacity_)) ||
                       Reserve(length + length / 16);
-    if (!fits || !HasMemoryToGrow(buffer_->len, length)) {
+    // From the size 0, the first segment would not count toward the growth of all writers.
+    if (!fits || !HasMemoryToGrow(std::max<size_t>(buffer_->len, 1), length)) {
       return absl::ResourceExhaustedError(
           absl::StrCat("out of memory after ", buffer_->len, " bytes of the content"));
     }

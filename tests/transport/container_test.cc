@@ -62,6 +62,23 @@ TEST(ContainerTest, TwoWritersOfMemoryFailBeforeTheLimit) {
   }
 }
 
+TEST(ContainerTest, GrowthOfAllBuffersIsCheckedAfterARefusal) {
+  const ImitatedContainer container(kMiB);
+  size_t granted = 0;
+  for (int i = 0; i < 100; ++i) granted += HasMemoryToGrow(kMiB, 2 * kMiB) ? kMiB : 0;
+  EXPECT_LT(granted, kCheckedBytesMin);
+}
+
+TEST(ContainerTest, GrowthIsCheckedOnceForEveryEightMiB) {
+  const ImitatedContainer container(100 * kMiB);
+  ASSERT_TRUE(HasMemoryToGrow(0, kCheckedBytesMin));
+  const int files_per_check = container.opened_files();
+  for (int i = 0; i < 100; ++i) ASSERT_TRUE(HasMemoryToGrow(0, 4 * kMiB));
+  EXPECT_EQ(container.opened_files(), files_per_check);
+  for (int i = 0; i < 3 * 8; ++i) ASSERT_TRUE(HasMemoryToGrow(kMiB, 2 * kMiB));
+  EXPECT_EQ(container.opened_files(), (1 + 3) * files_per_check);
+}
+
 TEST(ContainerTest, ContentWithoutAHoldIsNotCopiedBeyondTheLimit) {
   const std::string content(64 * kMiB, 'x');
   const ImitatedContainer container(48 * kMiB);
@@ -112,6 +129,20 @@ TEST_F(ContainerPeerTest, EntryWaitsUntilThreeCopiesFit) {
   cluster_.RunFor(40000);
   RepeatUntilItArrives(large);
   EXPECT_GT(large_, 0);
+}
+
+TEST_F(ContainerPeerTest, LimitedPeerReadsTheFreeMemoryOnceASecond) {
+  const TestAppend large(1, std::string(64 * kMiB, 'x'));
+  const ImitatedContainer container(40 * kMiB);
+  ASSERT_TRUE(HasMemoryToGrow(0, kCheckedBytesMin));
+  // A check that fails also reads memory.stat.
+  const int files_per_check = 2 * container.opened_files();
+  RepeatUntilItArrives(large);
+  ASSERT_EQ(large_, 0);
+  const int before = container.opened_files();
+  cluster_.RunFor(10000);
+  EXPECT_GT(container.opened_files(), before);
+  EXPECT_LE(container.opened_files() - before, 10 * files_per_check);
 }
 
 TEST_F(ContainerPeerTest, FullCacheOfFilesRefusesNoEntry) {

@@ -129,6 +129,8 @@ inline absl::Status NoMemoryForSnapshot(uint64_t bytes) {
                                                    " bytes; keep snapshots on the disk"));
 }
 
+inline constexpr size_t kHugePageBytes = 2 << 20;
+
 // Makes room for `bytes` in a string or vector. Fails if the process would be left without memory.
 template <typename Bytes>
 absl::Status ReserveData(uint64_t bytes, Bytes* data) {
@@ -143,12 +145,24 @@ absl::Status ReserveData(uint64_t bytes, Bytes* data) {
   munmap(trial, bytes + kHeadroomBytes);
   data->reserve(bytes);
   // Faults of small pages would take longer than the transfer. This is only a hint.
-  constexpr size_t kHugePageBytes = 2 << 20;
   void* pages = data->data();
   if (size_t size = bytes; std::align(kHugePageBytes, kHugePageBytes, pages, size) != nullptr) {
     madvise(pages, size - size % kHugePageBytes, MADV_HUGEPAGE);
   }
   return absl::OkStatus();
+}
+
+// Returns how much memory `count` more bytes can take in the reserved room of `data`. The first
+// byte in a huge page takes the whole page.
+template <typename Bytes>
+size_t GrowthBytes(const Bytes& data, size_t count) {
+  const auto begin = reinterpret_cast<uintptr_t>(data.data());
+  const auto occupied = [&](size_t size) -> size_t {
+    const uintptr_t page = (begin + size - 1) / kHugePageBytes * kHugePageBytes;
+    const bool is_huge = page >= begin && page + kHugePageBytes <= begin + data.capacity();
+    return size != 0 && is_huge ? page + kHugePageBytes - begin : size;
+  };
+  return std::max(count, occupied(data.size() + count) - occupied(data.size()));
 }
 
 // Collects the data of a snapshot, and passes the rest to `files`, which can be null.
@@ -176,7 +190,9 @@ class SnapshotWriter final : public ContentWriter {
     }
     const size_t count = std::min<uint64_t>(bytes.size(), goal - data.size());
     // Other snapshots and messages can have taken the memory since ReserveData.
-    if (!HasMemoryToGrow(data.size(), data.size() + count)) {
+    // From the size 0, the first segment would not count toward the growth of all writers.
+    const size_t size = std::max<size_t>(data.size(), 1);
+    if (!HasMemoryToGrow(size, size + GrowthBytes(data, count))) {
       return std::move(done)(NoMemoryForSnapshot(goal));
     }
     const auto* const begin = reinterpret_cast<const typename Bytes::value_type*>(bytes.data());

@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "adapters/raft_network/internal/snapshot_content.h"
 #include "tests/support/imitated_container.h"
@@ -29,6 +30,21 @@ class SnapshotMemoryTest : public ::testing::Test {
     writer->Write(segment_, Lease(), [&](absl::Status status) { result = std::move(status); });
     return result;
   }
+  // Gives `count` snapshots one segment each in turn, and drops those that fail. Returns how many
+  // are complete, or -1 as soon as the container's limit is exceeded.
+  int WriteInTurn(int count, size_t segments) {
+    std::vector<std::unique_ptr<ContentWriter>> writers(count);
+    for (auto& writer : writers) writer = WriterOf(segments * kMiB);
+    for (size_t i = 0; i < segments * writers.size(); ++i) {
+      std::unique_ptr<ContentWriter>& writer = writers[i % writers.size()];
+      if (writer != nullptr && !WriteSegment(writer.get()).ok()) {
+        writer.reset();
+        --count;
+      }
+      if (container_.IsExceeded()) return -1;
+    }
+    return count;
+  }
 
   const std::shared_ptr<int> replica_ = std::make_shared<int>();
   const std::string segment_ = std::string(kMiB, 'x');
@@ -42,13 +58,19 @@ TEST_F(SnapshotMemoryTest, SnapshotAboveTheFreeMemoryFailsAtItsFirstSegment) {
 }
 
 TEST_F(SnapshotMemoryTest, OneOfTwoSnapshotsFailsIfOnlyOneFits) {
-  std::unique_ptr<ContentWriter> writers[] = {WriterOf(64 * kMiB), WriterOf(64 * kMiB)};
-  for (int i = 0; i < 2 * 64; ++i) {
-    std::unique_ptr<ContentWriter>& writer = writers[i % 2];
-    if (writer != nullptr && !WriteSegment(writer.get()).ok()) writer.reset();
-    ASSERT_FALSE(container_.IsExceeded());
-  }
-  EXPECT_NE(writers[0] == nullptr, writers[1] == nullptr);
+  EXPECT_EQ(WriteInTurn(2, 64), 1);
+}
+
+TEST_F(SnapshotMemoryTest, EightLargeSnapshotsStayWithinTheLimit) {
+  EXPECT_EQ(WriteInTurn(8, 64), 1);
+}
+
+TEST_F(SnapshotMemoryTest, ManySmallSnapshotsStayWithinTheLimit) {
+  EXPECT_GT(WriteInTurn(40, 4), 0);
+}
+
+TEST_F(SnapshotMemoryTest, FirstSegmentsOfManySnapshotsStayWithinTheLimit) {
+  EXPECT_GT(WriteInTurn(200, 1), 0);
 }
 
 }  // namespace
