@@ -16,6 +16,7 @@
 //! same as the value, and fails if there is none. It skips that trial for a value with [trusted shapes](outline).
 
 mod census;
+mod comparison;
 mod outline;
 mod reader;
 #[cfg(test)]

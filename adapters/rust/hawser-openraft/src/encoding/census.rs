@@ -4,6 +4,7 @@
 //! decoded.
 
 use super::outline::{hash, mix};
+use std::any::type_name;
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -11,6 +12,16 @@ pub(super) enum Aspect {
     /// The types that write there. Often only these distinguish the variants of an untagged enum.
     Types,
     Content,
+    /// The characters of strings, other than tags and the names of fields.
+    Text,
+}
+
+/// A named field.
+#[derive(Clone, Copy)]
+pub(super) struct Field {
+    pub(super) place: u64,
+    /// A hash of the name and of the type that has the field. In a recursive type, many places have the same one.
+    pub(super) name: u64,
 }
 
 /// A place, and what is summed up there.
@@ -21,8 +32,8 @@ pub(super) struct Part {
     /// The number of parts that were written before this one.
     pub(super) position: usize,
     pub(super) type_name: &'static str,
-    /// The places of the named fields that contain the part, the outermost first.
-    pub(super) fields: Vec<u64>,
+    /// The fields that contain the part, the outermost first.
+    pub(super) fields: Vec<Field>,
 }
 
 /// What a census notes.
@@ -32,7 +43,7 @@ pub(super) enum Detail {
     Total,
     /// Parts without their types and the order of their bytes. Both can differ between equal values.
     Lenient,
-    /// Parts with both aspects.
+    /// Parts with all aspects.
     #[default]
     Strict,
 }
@@ -44,8 +55,8 @@ pub(super) struct Census {
     pub(super) parts: BTreeMap<Key, Part>,
     /// The type of the value that was begun last.
     pub(super) type_name: &'static str,
-    /// The places of the named fields that are being written.
-    pub(super) fields: Vec<u64>,
+    /// The fields that are being written.
+    pub(super) fields: Vec<Field>,
 }
 
 impl Census {
@@ -61,12 +72,22 @@ impl Census {
     }
 
     #[cold]
-    pub(super) fn add_content(&mut self, place: u64, bytes: &[u8]) {
+    pub(super) fn add_content(&mut self, place: u64, kind: &str, bytes: &[u8]) {
+        // serde writes tags and the names of flattened fields with the type `str`.
+        if kind == "&str" && self.type_name != type_name::<str>() {
+            self.add_bytes((place, Aspect::Content), kind.as_bytes());
+            self.add_bytes((place, Aspect::Text), bytes);
+        } else {
+            self.add_bytes((place, Aspect::Content), bytes);
+        }
+    }
+
+    fn add_bytes(&mut self, key @ (place, _): Key, bytes: &[u8]) {
         let any_order = || bytes.iter().map(|&byte| mix(place, byte.into())).fold(0, u64::wrapping_add);
         match self.detail {
             Detail::Total => self.total = self.total.wrapping_add(mix(hash(place, bytes), 0)),
-            Detail::Lenient => self.add((place, Aspect::Content), any_order()),
-            Detail::Strict => self.add((place, Aspect::Content), hash(place, bytes)),
+            Detail::Lenient => self.add(key, any_order()),
+            Detail::Strict => self.add(key, hash(place, bytes)),
         }
     }
 

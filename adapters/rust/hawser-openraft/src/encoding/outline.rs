@@ -2,7 +2,8 @@
 //!
 //! A *place* is a hash of the path from the type of the whole value to a part of it. A *shape* is a hash of the types
 //! at all places of a value, without its data. Each element of a sequence or a map has a shape of its own, so a type
-//! has few shapes. A shape is *trusted* once a value has shown that it arrives, whatever its data.
+//! has few shapes. That shape includes the types that enclose the element, because they decide how it is read.
+//! A shape is *trusted* once a value has shown that it arrives, whatever its data.
 
 use super::census::Census;
 use std::cell::{Cell, RefCell};
@@ -43,14 +44,14 @@ pub(super) struct Outline {
     last_shape: u64,
     /// The sum of all finished shapes. Equal values have the same sum, in whatever order their hash tables are.
     pub(super) sum: u64,
-    unfamiliar: Vec<u64>,
+    unfamiliar: BTreeSet<u64>,
     /// True if a part has asked whether the format is human-readable.
     pub(super) has_asked: Cell<bool>,
     /// In the exact form, the place of each `Some` whose content is written as nil, like `None`.
     pub(super) somes_of_nil: Vec<u64>,
-    /// In the exact form, the place of each string of bytes.
+    /// In the exact form, the class of each string of bytes: a hash of its place and of whether it is UTF-8.
     pub(super) blobs: Vec<u64>,
-    /// How often the spoiled field was written.
+    /// How often a spoiled field was written.
     pub(super) spoiled_fields: usize,
     pub(super) census: Option<Box<Census>>,
 }
@@ -80,13 +81,13 @@ impl Outline {
     /// Begins the shape of an element. Returns the argument for [`Outline::end_shape`].
     #[inline]
     pub(super) fn begin_shape(&mut self) -> u64 {
-        std::mem::take(&mut self.shape)
+        self.shape
     }
 
     #[inline]
     pub(super) fn end_shape(&mut self, outer: u64) {
         let shape = std::mem::replace(&mut self.shape, outer);
-        self.sum = self.sum.wrapping_add(shape);
+        self.sum = self.sum.wrapping_add(shape.wrapping_sub(outer));
         if shape != self.last_shape {
             self.look_up(shape);
         }
@@ -95,7 +96,7 @@ impl Outline {
     fn look_up(&mut self, shape: u64) {
         self.last_shape = shape;
         if !FAMILIAR.with_borrow(|familiar| familiar.contains(&shape)) {
-            self.unfamiliar.push(shape);
+            self.unfamiliar.insert(shape);
         }
     }
 

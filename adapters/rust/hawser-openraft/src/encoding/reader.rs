@@ -12,7 +12,7 @@ use std::io;
 type Result<T> = std::result::Result<T, Error>;
 
 /// The most levels of nesting, as in rmp_serde. The limit keeps a peer from exhausting the stack.
-const DEPTH_MAX: usize = 1023;
+pub(super) const DEPTH_MAX: usize = 1023;
 
 /// The name by which serde_json's `RawValue` asks for the map that it has written.
 const RAW_VALUE: &str = "$serde_json::private::RawValue";

@@ -91,6 +91,8 @@ macro_rules! in_each_container {
     };
 }
 
+mod costs;
+mod excuses;
 mod json;
 mod variants;
 

@@ -1,17 +1,15 @@
 //! Chooses the form of a value, by decoding it as a follower would and comparing the copy with it.
 
-use super::census::{Census, Detail, Key, Part};
+use super::census::{Census, Detail};
+use super::comparison::{census, Comparison};
 use super::outline::Outline;
 use super::reader::Reader;
 use super::writer::{self, Style};
 use super::{decode_first, json_form, Value, ENCODED_BYTES_MAX};
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io;
 use std::panic::{catch_unwind, AssertUnwindSafe};
-
-/// A small hash table can have the same order in several decoded copies by chance.
-const DECODINGS_MAX: usize = 32;
 
 /// A value as it is written in one style.
 pub(super) struct Written<'a> {
@@ -20,7 +18,11 @@ pub(super) struct Written<'a> {
     pub(super) outline: Outline,
 }
 
-fn write(value: &impl Value, style: Style, census: Option<Census>) -> io::Result<Written<'static>> {
+pub(super) fn write(
+    value: &impl Value,
+    style: Style,
+    census: Option<Census>,
+) -> io::Result<Written<'static>> {
     let mut bytes = Vec::with_capacity(256);
     let outline = writer::write(&mut bytes, value, ENCODED_BYTES_MAX, &style, census)?;
     let outline = outline.ok_or_else(|| io::Error::other("it is too large"))?;
@@ -101,17 +103,8 @@ impl<T: Value> Trial<'_, T> {
             }
             has_same_bytes &= copy.bytes == sent.bytes;
         }
-        let total = |value| self.census(value, Detail::Total).ok().map(|census| census.total);
+        let total = |value| census(value, &self.views, Detail::Total).ok().map(|census| census.total);
         has_same_bytes || total(self.value).is_some_and(|sent| total(copy) == Some(sent))
-    }
-
-    fn census(&self, value: &T, detail: Detail) -> io::Result<Census> {
-        let mut census = Census::new(detail);
-        for view in &self.views {
-            let written = write(value, view.style.clone(), Some(census))?;
-            census = *written.outline.census.expect("the writer returns its census");
-        }
-        Ok(census)
     }
 
     /// Returns the exact form, and whether its copy is equal. Each round marks the places that have lost a `Some`
@@ -155,52 +148,7 @@ impl<T: Value> Trial<'_, T> {
         json_form(self.value).filter(|json| check(json).is_ok()).map(Some).ok_or(error)
     }
 
-    /// Fails if a part changes in `bytes`, unless the type does not read it, or it differs each time that it is
-    /// written or decoded, as a ciphertext does. Uses `style` to find the fields that are not read.
     fn expect_harmless(&self, bytes: &[u8], style: &Style, detail: Detail) -> io::Result<()> {
-        let arrive = |bytes: &[u8]| self.census(&decode_first(bytes)?, detail);
-        let (arrived, sent) = (arrive(bytes)?, self.census(self.value, detail)?);
-        let (mut changed, mut unsteady) = (sent.differences(&arrived), BTreeSet::new());
-        for round in 1..=DECODINGS_MAX {
-            if changed.is_empty() {
-                break;
-            }
-            unsteady.extend(sent.changed_keys(&self.census(self.value, detail)?));
-            unsteady.extend(arrived.changed_keys(&arrive(bytes)?));
-            changed.retain(|key, _| !unsteady.contains(key));
-            if matches!(round, 1 | DECODINGS_MAX) {
-                let fields = BTreeSet::from_iter(changed.values().flat_map(|part| part.fields.clone()));
-                for field in fields {
-                    let Some(copy) = self.spoiled_copy(style, field) else { continue };
-                    let spoiled = self.census(&copy, detail)?;
-                    if !differs_in(field, arrived.differences(&spoiled), &unsteady) {
-                        changed.retain(|_, part| !part.fields.contains(&field));
-                    }
-                }
-            }
-            // Chance adds and removes no part.
-            if changed.keys().any(|key| sent.parts.contains_key(key) != arrived.parts.contains_key(key)) {
-                break;
-            }
-        }
-        match changed.values().min_by_key(|part| part.position) {
-            Some(part) => Err(io::Error::other(format!("a {} would arrive changed", part.type_name))),
-            None => Ok(()),
-        }
+        Comparison::new(self.value, &self.views, bytes, style, detail)?.expect_harmless()
     }
-
-    /// Returns the copy that arrives with nonsense in `field`, as it does with `skip_deserializing`. The copy must
-    /// still have the field, because an untagged enum could have taken a variant that lacks it.
-    fn spoiled_copy(&self, style: &Style, field: u64) -> Option<T> {
-        let spoil = |value| write(value, Style { spoiled: Some(field), ..style.clone() }, None).ok();
-        let sent = spoil(self.value)?;
-        let copy = decode_first(&sent.bytes).ok()?;
-        let count = spoil(&copy)?.outline.spoiled_fields;
-        (count > 0 && count == sent.outline.spoiled_fields).then_some(copy)
-    }
-}
-
-/// Returns true if one of the differences is in `field`, and is not unsteady.
-fn differs_in(field: u64, differences: BTreeMap<Key, &Part>, unsteady: &BTreeSet<Key>) -> bool {
-    differences.iter().any(|(key, part)| part.fields.contains(&field) && !unsteady.contains(key))
 }

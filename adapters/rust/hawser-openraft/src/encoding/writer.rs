@@ -1,7 +1,8 @@
 //! Writes the plain and the exact form. The plain form has the bytes of `rmp_serde::to_vec_named`.
 
-use super::census::Census;
+use super::census::{Census, Field};
 use super::outline::{hash, mix, Outline};
+use super::reader::DEPTH_MAX;
 use super::EXACT;
 use rmp::encode::{write_array_len, write_map_len, write_str};
 use rmp::Marker;
@@ -31,10 +32,12 @@ pub(super) struct Style {
     pub(super) is_exact: bool,
     /// The places at which a `Some` of nil gets a mark.
     pub(super) marked_somes: BTreeSet<u64>,
-    /// The places at which bytes are written as an array of numbers.
+    /// The [classes](Outline::blobs) of bytes that are written as an array of numbers.
     pub(super) listed_blobs: BTreeSet<u64>,
-    /// The place of a field that gets nonsense.
-    pub(super) spoiled: Option<u64>,
+    /// The places of fields that are written twice, with nonsense.
+    pub(super) spoiled: BTreeSet<u64>,
+    /// True if nonsense replaces each struct that has a spoiled field.
+    pub(super) spoils_owners: bool,
 }
 
 /// Appends a value to `bytes`, and adds it to `census`. Returns None if the bytes would exceed `bytes_max`.
@@ -50,7 +53,7 @@ pub(super) fn write(
         bytes.push(EXACT);
     }
     let output = Limited { bytes, bytes_max, exceeded: false };
-    let mut writer = Writer { output, style, outline: Outline::default() };
+    let mut writer = Writer { output, style, outline: Outline::default(), depth: 0 };
     writer.outline.census = census.map(Box::new);
     let result = writer.write_element(style.root, value);
     if writer.output.exceeded || writer.output.bytes.len() > bytes_max {
@@ -109,13 +112,28 @@ struct Writer<'a> {
     output: Limited<'a>,
     style: &'a Style,
     outline: Outline,
+    /// The number of arrays, maps and variants that are being written.
+    depth: usize,
 }
 
 impl<'a> Writer<'a> {
     #[inline]
     fn write<T: Serialize + ?Sized>(&mut self, place: u64, value: &T) -> Result {
         self.outline.enter(place, type_name::<T>());
-        value.serialize(self)
+        let depth = self.depth;
+        let result = value.serialize(&mut *self);
+        self.depth = depth;
+        result
+    }
+
+    /// Enters a level of nesting. rmp_serde does not count variants, so decoding them could exhaust the stack.
+    #[inline]
+    fn descend(&mut self) -> Result {
+        self.depth += 1;
+        if self.depth > DEPTH_MAX {
+            return Err(Error::DepthLimitExceeded);
+        }
+        Ok(())
     }
 
     /// Writes a value that has a shape of its own.
@@ -124,23 +142,6 @@ impl<'a> Writer<'a> {
         let outer = self.outline.begin_shape();
         self.write(place, value)?;
         self.outline.end_shape(outer);
-        Ok(())
-    }
-
-    /// Writes the content of a named field.
-    #[inline]
-    fn write_field<T: Serialize + ?Sized>(&mut self, place: u64, value: &T) -> Result {
-        if self.style.spoiled == Some(place) {
-            self.outline.spoiled_fields += 1;
-            return self.output.write_all(&NONSENSE).map_err(Error::custom);
-        }
-        if let Some(census) = &mut self.outline.census {
-            census.fields.push(place);
-        }
-        self.write(place, value)?;
-        if let Some(census) = &mut self.outline.census {
-            census.fields.pop();
-        }
         Ok(())
     }
 
@@ -155,7 +156,7 @@ impl<'a> Writer<'a> {
         write(&mut rmp_serde::Serializer::new(&mut self.output))?;
         self.outline.add_type(kind);
         if let Some(census) = &mut self.outline.census {
-            census.add_content(self.outline.place, &self.output.bytes[start..]);
+            census.add_content(self.outline.place, kind, &self.output.bytes[start..]);
         }
         Ok(())
     }
@@ -163,13 +164,26 @@ impl<'a> Writer<'a> {
     #[inline]
     fn begin(&mut self, kind: Kind, name: &'static str, length: Option<usize>) -> Result<Compound<'_, 'a>> {
         let (header, declared, place) = (self.output.bytes.len(), length.unwrap_or(0), self.outline.place);
+        self.descend()?;
         kind.write_header(&mut self.output, declared)?;
         self.outline.add_type(name);
+        let mut owner = 0;
         if let Some(census) = &mut self.outline.census {
-            census.add_content(place, &[kind as u8]);
+            census.add_content(place, name, &[kind as u8]);
+            owner = hash(0, census.type_name.as_bytes());
         }
-        let header = header..self.output.bytes.len();
-        Ok(Compound { writer: self, kind, header, declared, length: 0, place, field: None, outer_shape: 0 })
+        Ok(Compound {
+            header: header..self.output.bytes.len(),
+            writer: self,
+            kind,
+            declared,
+            length: 0,
+            place,
+            owner,
+            name_start: None,
+            outer_shape: 0,
+            is_spoiled: false,
+        })
     }
 
     /// Begins a variant with content, which is a map from its name to that content.
@@ -220,8 +234,9 @@ impl<'w, 'a> Serializer for &'w mut Writer<'a> {
 
     fn serialize_bytes(self, value: &[u8]) -> Result {
         if self.style.is_exact {
-            self.outline.blobs.push(self.outline.place);
-            if self.style.listed_blobs.contains(&self.outline.place) {
+            let class = mix(self.outline.place, std::str::from_utf8(value).is_ok().into());
+            self.outline.blobs.push(class);
+            if self.style.listed_blobs.contains(&class) {
                 return self.leaf("bytes", |to| to.collect_seq(value));
             }
         }
@@ -279,6 +294,7 @@ impl<'w, 'a> Serializer for &'w mut Writer<'a> {
         name: &'static str,
         value: &T,
     ) -> Result {
+        self.descend()?;
         self.outline.add_type(owner);
         self.begin_variant(name)?;
         self.write(self.outline.place, value)
@@ -357,10 +373,14 @@ struct Compound<'w, 'a> {
     declared: usize,
     length: usize,
     place: u64,
-    /// The place of the next value of a map, if its key is the name of a field.
-    field: Option<u64>,
+    /// In a census, a hash of the type that writes the array or the map.
+    owner: u64,
+    /// The offset of the last key of a map, if that key is the name of a field.
+    name_start: Option<usize>,
     /// The shape that continues after the current entry of a map.
     outer_shape: u64,
+    /// True if the map has a spoiled field.
+    is_spoiled: bool,
 }
 
 impl Compound<'_, '_> {
@@ -378,13 +398,48 @@ impl Compound<'_, '_> {
 
     #[inline]
     fn add_field<T: Serialize + ?Sized>(&mut self, name: &'static str, value: &T) -> Result {
+        let start = self.writer.output.bytes.len();
         write_str(&mut self.writer.output, name)?;
         self.length += 1;
-        self.writer.write_field(hash(self.place, name.as_bytes()), value)
+        self.write_field(hash(self.place, name.as_bytes()), start, value)
+    }
+
+    /// Writes the content of the field whose name was written last, at `name_start`.
+    #[inline]
+    fn write_field<T: Serialize + ?Sized>(&mut self, place: u64, name_start: usize, value: &T) -> Result {
+        if self.writer.style.spoiled.contains(&place) {
+            self.spoil_field(name_start);
+            return Ok(());
+        }
+        if let Some(census) = &mut self.writer.outline.census {
+            census
+                .fields
+                .push(Field { place, name: hash(self.owner, &self.writer.output.bytes[name_start..]) });
+        }
+        self.writer.write(place, value)?;
+        if let Some(census) = &mut self.writer.outline.census {
+            census.fields.pop();
+        }
+        Ok(())
+    }
+
+    /// Gives a field nonsense, and repeats it. A derived `Deserialize` rejects the duplicate of each field that it
+    /// reads, even if that field swallows errors.
+    #[cold]
+    fn spoil_field(&mut self, name_start: usize) {
+        self.writer.output.bytes.extend(NONSENSE);
+        self.writer.output.bytes.extend_from_within(name_start..);
+        self.writer.outline.spoiled_fields += 1;
+        self.length += 1;
+        self.is_spoiled = true;
     }
 
     #[inline]
     fn finish(self) -> Result {
+        if self.is_spoiled && self.writer.style.spoils_owners {
+            self.writer.output.bytes.splice(self.header.start.., NONSENSE);
+            return Ok(());
+        }
         if self.declared == self.length {
             return Ok(());
         }
@@ -413,9 +468,9 @@ macro_rules! serialize_compounds {
 
             $(#[inline]
             fn skip_field(&mut self, $name: &'static str) -> Result {
-                match self.writer.style.spoiled {
-                    Some(place) if place == hash(self.place, $name.as_bytes()) => self.add_field($name, &()),
-                    _ => Ok(()),
+                match self.writer.style.spoiled.contains(&hash(self.place, $name.as_bytes())) {
+                    true => self.add_field($name, &()),
+                    false => Ok(()),
                 }
             })?
 
@@ -446,16 +501,14 @@ impl ser::SerializeMap for Compound<'_, '_> {
             self.outer_shape = self.writer.outline.begin_shape();
             return self.writer.write(mix(self.place, KEY), key);
         }
-        let start = self.writer.output.bytes.len();
-        self.writer.write(mix(self.place, KEY), key)?;
-        self.field = Some(hash(self.place, &self.writer.output.bytes[start..]));
-        Ok(())
+        self.name_start = Some(self.writer.output.bytes.len());
+        self.writer.write(mix(self.place, KEY), key)
     }
 
     fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result {
         self.length += 1;
-        if let Some(place) = self.field.take() {
-            return self.writer.write_field(place, value);
+        if let Some(start) = self.name_start.take() {
+            return self.write_field(hash(self.place, &self.writer.output.bytes[start..]), start, value);
         }
         self.writer.write(mix(self.place, ELEMENT), value)?;
         self.writer.outline.end_shape(self.outer_shape);

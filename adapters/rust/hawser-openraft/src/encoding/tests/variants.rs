@@ -94,6 +94,7 @@ fn field_that_swallows_errors_does_not_count_as_unread() {
     }
     expect_old_bytes(Lenient { value: First(1) });
     expect_refused(Lenient { value: Second(1) });
+    expect_refused(Lenient { value: Second(0) });
 }
 
 #[test]
@@ -135,8 +136,8 @@ fn raw_json_arrives_unless_serde_buffers_it() {
 }
 
 /// The usual way to read numbers as the keys of JSON inside a tagged enum.
-#[derive(Debug, PartialEq, Serialize)]
-struct Numbered(BTreeMap<u32, u8>);
+#[derive(Debug, Default, PartialEq, Serialize)]
+pub(super) struct Numbered(pub(super) BTreeMap<u32, u8>);
 
 impl<'de> Deserialize<'de> for Numbered {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
@@ -155,6 +156,32 @@ fn value_that_only_json_carries_is_sent_as_json() {
     assert_eq!((read(&mut rest).unwrap(), read(&mut rest).unwrap()), (numbered(), 7));
     assert!((0..bytes.len() - 1).all(|length| decode_first::<Numbered>(&bytes[..length]).is_err()));
     assert!(encode(&(numbered(), Some(None::<u8>))).is_err());
+}
+
+#[test]
+fn trusted_element_of_one_variant_is_checked_in_another() {
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    #[serde(tag = "type", content = "content")]
+    enum Command {
+        Map(BTreeMap<u32, u8>),
+        Numbered(Numbered),
+        Unread(Unread<Vec<Option<()>>>),
+        Read(Field<Vec<Option<()>>>),
+    }
+    expect_old_bytes(Command::Map([(1, 2)].into()));
+    expect_old_bytes(Command::Numbered(Numbered::default()));
+    expect_exact(Command::Numbered(Numbered([(1, 2)].into())));
+    expect_old_bytes(Command::Unread(Unread { value: vec![Some(())] }));
+    expect_old_bytes(Command::Read(Field { value: vec![] }));
+    expect_exact(Command::Read(Field { value: vec![Some(())] }));
+}
+
+#[test]
+fn binary_neighbour_of_misread_bytes_stays_compact() {
+    let payload = Bytes::from(vec![0xff; 1000]);
+    let cells = vec![Cell::Blob(Bytes::new()), Cell::Blob(payload.clone())];
+    assert!(encode(&cells).unwrap().ends_with(&payload));
+    expect_exact(cells);
 }
 
 #[test]
