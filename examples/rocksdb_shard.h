@@ -47,7 +47,8 @@ class RocksDbShard : public ShardState {
     return Read(DataKey(key));
   }
 
-  // The write needs no sync, because the Raft's log has the entry.
+  // The Raft's log has the entry, so the write needs no log of RocksDB. Without syncs, that log can
+  // lose a write at a power loss and keep a later one.
   void Apply(uint64_t index, const Changes& changes) override {
     if (index <= applied_index()) return;
     rocksdb::WriteBatch batch;
@@ -55,7 +56,9 @@ class RocksDbShard : public ShardState {
       Check(value.has_value() ? batch.Put(DataKey(key), *value) : batch.Delete(DataKey(key)));
     }
     Check(batch.Put(IndexKey(), std::to_string(index)));
-    Check(database()->Write(rocksdb::WriteOptions(), &batch));
+    rocksdb::WriteOptions options;
+    options.disableWAL = true;
+    Check(database()->Write(options, &batch));
   }
 
  protected:

@@ -33,7 +33,8 @@ inline void PrepareIncoming(const fs::path& snapshot_directory) {
 // names it, and stay until the log names a later one. Only the thread of the Raft uses the object.
 class ShardSnapshots {
  public:
-  // Must store the snapshot's metadata in the Raft's log, and sync the log.
+  // Must store the snapshot's metadata in the Raft's log, in one atomic write with a HardState
+  // whose commit index is not lower, and sync the log.
   using SaveInLog = std::function<void()>;
 
   // Recovers from a crash. `index` is that of the snapshot in the Raft's log, or 0 without one.

@@ -208,6 +208,17 @@ class RocksDbCheckpointTest : public RocksDbFixture {
   }
 };
 
+// RocksDB starts a new log without syncing the former one, so a power loss could leave a hole.
+TEST(RocksDbShardTest, EntriesBypassTheLogOfRocksDb) {
+  const TestDirectory directory;
+  example::OwnDatabaseShard shard(directory.Path("shard"));
+  shard.Apply(1, {{"key", "value"}});
+  rocksdb::VectorLogPtr logs;
+  ASSERT_TRUE(shard.database()->GetSortedWalFiles(logs).ok());
+  EXPECT_TRUE(logs.empty());
+  EXPECT_EQ(shard.Get("key"), "value");
+}
+
 TEST_F(RocksDbCheckpointTest, OpenedCheckpointIsRefusedWithTheRemedy) {
   Begin(/*table_bytes=*/100);
   const std::unique_ptr<rocksdb::DB> opened = example::OpenDatabase(SnapshotPath(1));
