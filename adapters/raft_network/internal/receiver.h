@@ -146,6 +146,9 @@ class Receiver {
   }
 
  private:
+  // The transport leaves enough memory free for the copy of a smaller message.
+  static constexpr size_t kLargeBytes = 8 << 20;
+
   Inboxes<Message>& inboxes() const { return *parts_.inboxes; }
   Transport* transport() const { return parts_.transport->get(); }
 
@@ -258,7 +261,8 @@ class Receiver {
   Message Read(GroupId group, const MessageView& view, bool* is_whole) {
     // The transport has seen memory for this copy and for its write to the disk, but the
     // application can have used it since.
-    if (HasMemoryToGrow(0, 2 * EntryBytes(view))) {
+    const size_t bytes = EntryBytes(view);
+    if (bytes < kLargeBytes || HasMemoryToGrow(0, 2 * bytes)) {
 #ifdef __cpp_exceptions
       try {
         return Convert(group, view, is_whole);
