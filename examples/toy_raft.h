@@ -169,7 +169,7 @@ class RawNode {
     for (Entry& entry : append.entries) {
       if (entry.index == log_.size() + 1) log_.push_back(std::move(entry));
     }
-    Commit(std::min<uint64_t>(append.commit, log_.size()));
+    Commit(append.commit);
     const bool reject = append.index > log_.size();
     NewMessage(MsgAppResp, append.from, reject ? append.index : log_.size()).reject = reject;
   }
@@ -185,6 +185,7 @@ class RawNode {
   }
 
   void Commit(uint64_t index) {
+    index = std::min<uint64_t>(index, log_.size());
     while (commit_ < index) ready_.committed_entries.push_back(log_[commit_++]);
   }
 

@@ -140,7 +140,12 @@ TEST(RaftGroupsTest, NoOtherMessageCreatesAReplicaAndNoneADeletedOne) {
   settings.on_unknown_replica = [&](GroupId group, NodeId, const PlainMessage&) {
     asked.push_back(group);
   };
-  GroupsNode b(OptionsOf(2), settings);
+  std::atomic<int> warnings{0};
+  Options options = OptionsOf(2);
+  options.log_sink = [&](const LogLine& line) {
+    warnings += absl::StrContains(line.text, "lacks that replica") ? 1 : 0;
+  };
+  GroupsNode b(options, settings);
   for (const GroupId group : {7, 8, 9}) a.Add(group);
   b.Add(8);
   b.network.RemoveGroup(8);
@@ -157,6 +162,7 @@ TEST(RaftGroupsTest, NoOtherMessageCreatesAReplicaAndNoneADeletedOne) {
   ASSERT_TRUE(a.AwaitAcknowledged(2, 11));
   b.network.Deliver(0);
   EXPECT_EQ(asked, std::vector<GroupId>{9});
+  EXPECT_EQ(warnings, 2);
 }
 
 TEST(RaftGroupsTest, ForwardedRequestsReachTheRaftOnlyFromItsMembers) {

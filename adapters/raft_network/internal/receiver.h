@@ -200,12 +200,14 @@ class Receiver {
   // A heartbeat has the commit index 0 only if its receiver has confirmed nothing to that leader.
   // With any other message, a former member could bring deleted replicas back, and lead them.
   bool MayCreate(GroupId group, const MessageView& view) {
-    if (view.type != MessageType::kHeartbeat) return false;
-    if (view.commit == 0 && !deleted_.Contains(group, view.to)) return true;
+    const bool is_heartbeat = view.type == MessageType::kHeartbeat;
+    if (is_heartbeat && view.commit == 0 && !deleted_.Contains(group, view.to)) return true;
     parts_.warnings->Repeat(
-        "not created", absl::StrCat("the heartbeats of ", MemberName(group, view.from),
-                                    " do not create its replica ", view.to,
-                                    ", because that has existed before; a new one needs a new id"));
+        is_heartbeat ? "not created" : "group",
+        absl::StrCat("messages for ", MemberName(group, view.to),
+                     " are dropped, because this node lacks that replica; ",
+                     is_heartbeat ? "it has existed before, so a new one needs a new id"
+                                  : "only a leader's MsgHeartbeat reaches on_unknown_replica"));
     return false;
   }
 
