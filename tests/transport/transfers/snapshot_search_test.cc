@@ -207,10 +207,10 @@ class SnapshotSearchTest : public OneTableTest {
     MessageView view;
     view.type = MessageType::kSnap;
     std::tie(view.from, view.to, view.term) = std::tie(attempt.node, kFollower, attempt.term);
+    const internal::SnapshotHead head = {internal::SnapshotHead::Files::kNone, attempt.state.size(),
+                                         Fields::SnapshotMetadata(message)};
     internal::HeadStorage storage;
-    internal::PutHead({internal::SnapshotHead::Files::kNone, attempt.state.size(),
-                       Fields::SnapshotMetadata(message)},
-                      &storage, nullptr, &view);
+    internal::PutHead(head, &storage, /*entries=*/nullptr, &view);
     transport::v1::TransferHeader header;
     header.mutable_snapshot()->resize(RaftpbSize(view));
     WriteRaftpb(view, header.mutable_snapshot()->data());
