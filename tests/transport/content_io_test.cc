@@ -421,6 +421,7 @@ TEST(WriteNewFileTest, FileThatIsBeingInstalledHoldsUpNoOtherWriter) {
   ASSERT_EQ(installing.size(), 2u);
   EXPECT_EQ(directory.Read(installing[0].first.filename()), "first");
   EXPECT_EQ(directory.Read(installing[1].first.filename()), "second");
+  for (auto& [path, done] : installing) std::move(done)(absl::OkStatus());
 }
 
 size_t StackBytesOfThisThread() {
