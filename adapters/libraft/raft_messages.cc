@@ -366,8 +366,9 @@ std::optional<MessageView> HeartbeatBeforeChange(const MessageView& append,
   if (uncommitted == 0 || !BeginsWithChange(append)) return std::nullopt;
   MessageView heartbeat = append;
   heartbeat.entries = {};
-  if (uncommitted <= append.index)
+  if (uncommitted <= append.index) {
     heartbeat.commit = std::max<uint64_t>(append.commit, uncommitted);
+  }
   return heartbeat;
 }
 

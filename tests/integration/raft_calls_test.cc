@@ -147,11 +147,10 @@ TEST_F(RaftCallsTest, CallWithContentThatIsCancelledBeforeItsHandlerLeavesNoTran
 TEST_F(RaftCallsTest, WriterOutlivesItsFinishAlthoughAnotherThreadEndsTheCall) {
   Begin();
   auto capture = std::make_shared<int>();
-  const std::weak_ptr<int> alive = capture;
   bool has_finished = false;
-  auto writer = WriteMemory(100, [this, alive, &has_finished, capture = std::move(capture)](
+  auto writer = WriteMemory(100, [this, &has_finished, capture = std::move(capture)](
                                      const std::string&, ContentWriter::Done done) {
-    const std::weak_ptr<int> own = alive;
+    const std::weak_ptr<int> own(capture);  // The captures can be gone before the end.
     Transport* const client = client_->transport();
     has_finished = true;
     std::thread([&done] { std::exchange(done, nullptr)(absl::AbortedError("refused")); }).join();
