@@ -204,10 +204,10 @@ class Receiver {
     if (is_heartbeat && view.commit == 0 && !deleted_.Contains(group, view.to)) return true;
     parts_.warnings->Repeat(
         is_heartbeat ? "not created" : "group",
-        absl::StrCat("messages for ", MemberName(group, view.to),
+        absl::StrCat("messages of member ", view.from, " for ", MemberName(group, view.to),
                      " are dropped, because this node lacks that replica; ",
                      is_heartbeat ? "it has existed before, so a new one needs a new id"
-                                  : "only a leader's MsgHeartbeat reaches on_unknown_replica"));
+                                  : "that is normal until a leader's first MsgHeartbeat"));
     return false;
   }
 
