@@ -17,6 +17,8 @@
 
 mod census;
 mod comparison;
+mod forms;
+mod hashes;
 mod outline;
 mod reader;
 #[cfg(test)]
@@ -25,25 +27,13 @@ mod trial;
 mod writer;
 
 use crate::logging::{warn, Occurrences};
+pub(crate) use forms::{decode_first, Value};
+use forms::{guarded, Written, ENCODED_BYTES_MAX};
 use reader::Reader;
 use serde::de::DeserializeOwned;
 use serde::Serialize;
 use std::io;
-use std::panic::{catch_unwind, AssertUnwindSafe};
-use trial::Written;
 use writer::Style;
-
-/// The largest encoding. rmp_serde would cut a greater length to 32 bits.
-const ENCODED_BYTES_MAX: usize = u32::MAX as usize;
-/// The first byte of the exact form.
-const EXACT: u8 = 0xc1;
-/// The marker and the type of the extension in the JSON form. Its length is between them.
-const EXT_32: u8 = 0xc9;
-const JSON: u8 = b'J';
-
-/// A type that can be sent.
-pub(crate) trait Value: Serialize + DeserializeOwned {}
-impl<T: Serialize + DeserializeOwned> Value for T {}
 
 /// Appends a value to `bytes`. Returns false if they would exceed `bytes_max`.
 fn write_within<T: Value>(bytes: &mut Vec<u8>, value: &T, bytes_max: usize) -> io::Result<bool> {
@@ -61,13 +51,6 @@ fn write_within<T: Value>(bytes: &mut Vec<u8>, value: &T, bytes_max: usize) -> i
         bytes.extend_from_slice(&other);
     }
     Ok(bytes.len() <= bytes_max)
-}
-
-/// Returns the JSON form of a value, or None if it has none.
-fn json_form(value: &impl Serialize) -> Option<Vec<u8>> {
-    let text = serde_json::to_vec(value).ok()?;
-    let length = u32::try_from(text.len()).ok()?.to_be_bytes();
-    Some([&[EXACT, EXT_32], &length[..], &[JSON], &text].concat())
 }
 
 /// Returns the error for a value that cannot be sent. Also logs it, because replication stops before such an entry.
@@ -100,18 +83,6 @@ pub(crate) fn encode_within(value: &impl Value, bytes_max: usize) -> io::Result<
     Ok(write_within(&mut bytes, value, bytes_max)?.then_some(bytes))
 }
 
-/// Decodes the value at the beginning of `bytes`.
-pub(crate) fn decode_first<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
-    guarded(|| match bytes {
-        [EXACT, EXT_32, a, b, c, d, JSON, rest @ ..] => {
-            let text = rest.get(..u32::from_be_bytes([*a, *b, *c, *d]) as usize).unwrap_or_default();
-            serde_json::from_slice(text).map_err(serde::de::Error::custom)
-        }
-        [EXACT, rest @ ..] => T::deserialize(&mut Reader::new(rest)),
-        plain => rmp_serde::from_slice(plain),
-    })
-}
-
 /// Takes a value from the beginning of `bytes`.
 pub(crate) fn read<T: DeserializeOwned>(bytes: &mut &[u8]) -> io::Result<T> {
     // rmp_serde either lends strings to a type or reports where it has stopped, and some types must borrow.
@@ -127,17 +98,6 @@ pub(crate) fn decode<T: DeserializeOwned>(mut bytes: &[u8]) -> io::Result<T> {
         return Err(io::Error::other(format!("{} bytes follow the encoded value", bytes.len())));
     }
     Ok(value)
-}
-
-/// Runs `decode`. A panic in a `Deserialize` of the application must not stop the node.
-fn guarded<T>(decode: impl FnOnce() -> Result<T, rmp_serde::decode::Error>) -> io::Result<T> {
-    let reason = match catch_unwind(AssertUnwindSafe(decode)) {
-        Ok(Ok(value)) => return Ok(value),
-        // The error can quote a string of the peer.
-        Ok(Err(error)) => hawser::__clean_text(&error.to_string()),
-        Err(_) => "its Deserialize has panicked".into(),
-    };
-    Err(io::Error::other(format!("a value cannot be decoded: {reason}")))
 }
 
 /// Converts between `u64` and the types of terms and node ids, which have only serde's traits for that.

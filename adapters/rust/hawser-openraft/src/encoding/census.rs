@@ -3,7 +3,7 @@
 //! All elements of a sequence or a map have the same place, because the order of a hash table changes when it is
 //! decoded.
 
-use super::outline::{hash, mix};
+use super::hashes::{hash, mix};
 use std::any::type_name;
 use std::collections::{BTreeMap, BTreeSet};
 

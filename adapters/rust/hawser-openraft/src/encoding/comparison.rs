@@ -1,9 +1,8 @@
 //! Decides whether the differences between a value and its decoded copy are harmless.
 
 use super::census::{Aspect, Census, Detail, Field, Key, Part};
-use super::trial::{write, Written};
+use super::forms::{decode_first, json_form, write, Value, Written};
 use super::writer::Style;
-use super::{decode_first, json_form, Value};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 

@@ -1,33 +1,13 @@
 //! Chooses the form of a value, by decoding it as a follower would and comparing the copy with it.
 
-use super::census::{Census, Detail};
+use super::census::Detail;
 use super::comparison::{census, Comparison};
-use super::outline::Outline;
+use super::forms::{decode_first, json_form, write, Value, Written};
 use super::reader::Reader;
-use super::writer::{self, Style};
-use super::{decode_first, json_form, Value, ENCODED_BYTES_MAX};
-use std::borrow::Cow;
+use super::writer::Style;
 use std::collections::BTreeMap;
 use std::io;
 use std::panic::{catch_unwind, AssertUnwindSafe};
-
-/// A value as it is written in one style.
-pub(super) struct Written<'a> {
-    pub(super) style: Style,
-    pub(super) bytes: Cow<'a, [u8]>,
-    pub(super) outline: Outline,
-}
-
-pub(super) fn write(
-    value: &impl Value,
-    style: Style,
-    census: Option<Census>,
-) -> io::Result<Written<'static>> {
-    let mut bytes = Vec::with_capacity(256);
-    let outline = writer::write(&mut bytes, value, ENCODED_BYTES_MAX, &style, census)?;
-    let outline = outline.ok_or_else(|| io::Error::other("it is too large"))?;
-    Ok(Written { style, bytes: bytes.into(), outline })
-}
 
 /// Returns the first form in which `value` arrives unchanged, or None if that is `plain`. Fails if there is none.
 pub(super) fn other_form<T: Value>(

@@ -1,9 +1,9 @@
 //! Writes the plain and the exact form. The plain form has the bytes of `rmp_serde::to_vec_named`.
 
 use super::census::{Census, Field};
-use super::outline::{hash, mix, Outline};
+use super::hashes::{hash, mix};
+use super::outline::Outline;
 use super::reader::DEPTH_MAX;
-use super::EXACT;
 use rmp::encode::{write_array_len, write_map_len, write_str};
 use rmp::Marker;
 use rmp_serde::encode::Error;
@@ -13,6 +13,9 @@ use std::any::type_name;
 use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::io::{self, Write};
+
+/// The first byte of the exact form.
+pub(super) const EXACT: u8 = 0xc1;
 
 type Result<T = ()> = std::result::Result<T, Error>;
 
