@@ -25,7 +25,7 @@ HAWSER_COPTS = [
 
 # The directories whose libraries can be optimized together when a program is linked. The benchmark
 # is among them, so that its baselines are optimized like Hawser.
-_LTO_DIRECTORIES = ["base", "bench", "codec", "transport"]
+_LTO_DIRECTORIES = ["adapters/raft_network", "base", "bench", "codec", "transport"]
 
 def _with_lto(options):
     return select({"//build_defs:lto": options, "//conditions:default": []})
@@ -59,7 +59,7 @@ def hawser_cc_library(name, srcs = [], copts = [], deps = [], joined = True, **k
         add_to_unit("joined_sources", name, srcs + kwargs.get("hdrs", []), deps)
         srcs = if_joined([file for file in srcs if not file.endswith(".cc")], srcs)
         deps = deps + if_joined([":joined_sources"], [])
-    if native.package_name().partition("/")[0] in _LTO_DIRECTORIES:
+    if any([(native.package_name() + "/").startswith(each + "/") for each in _LTO_DIRECTORIES]):
         copts = copts + _with_lto(["-flto", "-ffat-lto-objects"])
     cc_library(
         name = name,

@@ -22,6 +22,7 @@ needs that if it replaces functions of a library, or has its own main.
 JOINED_PACKAGES = [
     "adapters/c",
     "adapters/libraft",
+    "adapters/raft_network/core",
     "admin",
     "bench",
     "bench/baselines",

@@ -50,6 +50,15 @@ struct CodecCounters {
     return true;
   }
 
+  // Like CountPredicted(), for a message that is not predicted.
+  bool CountMissed(MessageType type, size_t bytes) {
+    Kind& kind = kinds[static_cast<size_t>(type)];
+    if (kind.missed % kSampleEvery == 0) return false;
+    ++kind.missed;
+    kind.bytes += bytes;
+    return true;
+  }
+
   Kind kinds[kWireTypeCount];
 };
 

@@ -33,6 +33,7 @@ constexpr const char* kNames[kWireTypeCount] = {
     "MsgForgetLeader",
     "Call",
     "CallResponse",
+    "Bundle",
 };
 
 bool SameBytes(absl::string_view a, absl::string_view b) {

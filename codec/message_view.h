@@ -41,18 +41,20 @@ enum class MessageType : uint8_t {
 
 inline constexpr int kMessageTypeCount = 24;
 
-// Hawser's own message types: the requests and responses of calls. Transport::Send() rejects them.
+// Hawser's own message types: the requests and responses of calls, and bundles of the messages of
+// many groups. Transport::Send() rejects them.
 inline constexpr MessageType kCallType = static_cast<MessageType>(24);
 inline constexpr MessageType kCallResponseType = static_cast<MessageType>(25);
+inline constexpr MessageType kBundleType = static_cast<MessageType>(26);
 // The number of message types on the wire.
-inline constexpr int kWireTypeCount = 26;
+inline constexpr int kWireTypeCount = 27;
 
 // A bit of MessageView::zero_fields: the message is an append by CallAppend(), or the response to
 // one. Only the transport sets and clears this bit.
 inline constexpr uint16_t kCallBit = 1 << 15;
 
-// Returns the name in raftpb ("MsgApp"), "Call" or "CallResponse" for Hawser's own types, or
-// "unknown".
+// Returns the name in raftpb ("MsgApp"), "Call", "CallResponse" or "Bundle" for Hawser's own types,
+// or "unknown".
 const char* MessageTypeName(MessageType type);
 
 // Returns true for types that a Raft node sends only to itself (isLocalMsg in etcd).

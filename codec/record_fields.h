@@ -11,9 +11,11 @@ namespace record_fields {
 // A bit of the type byte: the message belongs to a call, whose number follows.
 inline constexpr uint8_t kOfCall = 1 << 7;
 
-// Hawser's own message types have the numbers 126 and 127 on the wire: those of message_view.h plus
+// The message types of calls have the numbers 126 and 127 on the wire: those of message_view.h plus
 // this number. Recordings of version 0.1.0 have the numbers of message_view.h.
 inline constexpr uint8_t kOwnTypesShift = 102;
+// The number of kBundleType on the wire.
+inline constexpr uint8_t kBundleNumber = 125;
 
 // The mask of fields that are present.
 inline constexpr uint32_t kTo = 1 << 0;

@@ -146,6 +146,8 @@ DecodeError HeadReader::Read(const SlotState& slot) {
   const uint8_t type_byte = in_->U8();
   const bool of_call = (type_byte & fields::kOfCall) != 0;
   uint8_t type = type_byte & static_cast<uint8_t>(~fields::kOfCall);
+  if (type == static_cast<uint8_t>(kBundleType)) return DecodeError::kBadHead;
+  if (type == fields::kBundleNumber) type = static_cast<uint8_t>(kBundleType);
   if (type >= kMessageTypeCount + fields::kOwnTypesShift) type -= fields::kOwnTypesShift;
   scratch_->call = of_call ? in_->Varint() : 0;
   const uint16_t mask = in_->U16();

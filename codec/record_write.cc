@@ -102,10 +102,11 @@ void AppendRecordHead(const MessageView& message, const SlotState& slot, uint64_
                       std::string* head) {
   const bool stores_commit = IsResponseWithCommit(message);
   const uint32_t mask = MaskOf(message, slot) | (stores_commit ? fields::kStoresCommit : 0);
-  const auto type = static_cast<unsigned>(message.type);
-  const bool shifted = type >= kMessageTypeCount;
-  AddByte((shifted ? type + fields::kOwnTypesShift : type) | (call != 0 ? fields::kOfCall : 0),
-          head);
+  auto type = static_cast<unsigned>(message.type);
+  if (type >= kMessageTypeCount) {
+    type = message.type == kBundleType ? fields::kBundleNumber : type + fields::kOwnTypesShift;
+  }
+  AddByte(type | (call != 0 ? fields::kOfCall : 0), head);
   if (call != 0) AddVarint(call, head);
   AddByte(mask & 0xff, head);
   AddByte(mask >> 8, head);

@@ -391,6 +391,8 @@ void Transport::WatchConnections(std::function<void(NodeId, LinkKind, bool)> on_
   impl_->node.core().WatchConnections(std::move(on_connected));
 }
 
+void* Transport::node() { return &impl_->node; }
+
 CallId Transport::Call(NodeId node, absl::string_view endpoint, absl::string_view request,
                        absl::Time deadline, CallDone done, Lane lane) {
   return impl_->node.Call(node, endpoint, request, ToMonotonicNs(deadline),

@@ -464,6 +464,7 @@ class Transport {
   void ShareStatus(std::string status);
   void AskForStatus(NodeId node, absl::Time deadline, CallDone done);
   void WatchConnections(std::function<void(NodeId, LinkKind, bool)> on_connected);
+  void* node();
 
   std::unique_ptr<Impl> impl_;
 };

@@ -36,7 +36,9 @@ struct SnapshotFiles {
 // function, which may then call all other methods of the network.
 template <typename Message>
 struct RaftCallbacks {
-  std::function<void(Message)> step;
+  // Can take its argument by value or by reference. Move or copy what the Raft keeps, because the
+  // next message can use the same object.
+  std::function<void(Message&&)> step;
   std::function<void(uint64_t replica)> report_unreachable;
   // Runs when `replica` has installed a snapshot, or its transfer has failed.
   std::function<void(uint64_t replica, bool succeeded)> report_snapshot;

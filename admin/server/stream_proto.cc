@@ -108,7 +108,7 @@ void FillKinds(const std::array<CodecTally, kWireTypeCount>& tallies, Traffic* t
     kind->set_predicted(tally.predicted);
     kind->set_encoded_bytes(tally.bytes);
     kind->set_raftpb_bytes(tally.raftpb_bytes);
-    messages += count;
+    if (i != static_cast<int>(kBundleType)) messages += count;  // Its records count already.
     encoded_bytes += tally.bytes;
     raftpb_bytes += tally.raftpb_bytes;
   }

@@ -46,8 +46,6 @@ CLOCK_READERS = {
     "adapters/nuraft/internal/read_lease.h": "a lease counts from the sending of an append",
     "adapters/nuraft/internal/servers.h": "timeouts are passed on as deadlines",
     "adapters/nuraft/voter.h": "a lease of NuRaft counts from the last response",
-    "adapters/raft_network/internal/inbox.h": "the patience of Deliver is passed on as a deadline",
-    "adapters/raft_network/internal/removals.h": "a removed replica repeats its question",
     "base/file_times.cc": "the times of files are wall-clock times",
     "transport/link/grpc/grpc_connection_open.cc": "certificates expire at wall-clock times",
     "transport/link/security/certificate_files.cc": "certificates expire at wall-clock times",

@@ -12,6 +12,8 @@
 
 namespace hawser {
 
+class Node;
+
 // Wraps a pointer to a Transport for one call, as in AdapterApi(transport).RejectMessage(). Owns
 // nothing. Every method can be called on any thread unless its comment says otherwise.
 class AdapterApi {
@@ -56,6 +58,9 @@ class AdapterApi {
       std::function<void(NodeId node, LinkKind link, bool dialed_by_peer)> on_connected) {
     transport_->WatchConnections(std::move(on_connected));
   }
+
+  // Returns the node inside the transport, on which RaftGroups runs as it does in the simulation.
+  Node* node() { return static_cast<Node*>(transport_->node()); }
 
  private:
   Transport* const transport_;

@@ -11,6 +11,7 @@
 
 #include "base/linked_list.h"
 #include "base/mutex.h"
+#include "codec/bundle.h"
 #include "codec/message_view.h"
 #include "transport/lane.h"
 #include "transport/memory/slab_allocator.h"
@@ -69,6 +70,15 @@ struct QueuedMessage {
 };
 
 using MessageList = LinkedList<QueuedMessage>;
+
+inline bool IsBundle(const QueuedMessage& message) { return message.view.type == kBundleType; }
+
+// Returns what `message` counts for in queues and in the ledger. A bundle counts as its records.
+inline Tally TallyOf(const QueuedMessage& message) {
+  if (!IsBundle(message)) return {1, message.payload_bytes};
+  const BundleTotals totals = TotalsOf(message.view);
+  return {totals.messages, totals.payload_bytes};
+}
 
 // Returns the number of payload bytes: the data of entries, the context, the snapshot, nested
 // messages and unknown fields.

@@ -271,7 +271,7 @@ void Core::Enqueue(QueuedMessage* message) {
     });
   }
   message->admission->RemoveArrays(*message);
-  message->admission->Leave(message->lane, {1, message->payload_bytes});
+  message->admission->Leave(message->lane, TallyOf(*message));
   shared_.messages->Release(message);
 }
 

@@ -137,6 +137,12 @@ class Core {
   void WatchConnections(std::function<void(NodeId, LinkKind, bool)> on_connected) {
     shared_.on_connected = std::move(on_connected);
   }
+  // See Node::ServeGroups.
+  void ServeGroups(BundleHandler* bundles, uint64_t unconfirmed_bytes_max) {
+    shared_.replicas_keep_flow = true;
+    shared_.bundle_handler = bundles;
+    shared_.unconfirmed_bytes_max = unconfirmed_bytes_max;
+  }
   void CountRefused(CloseReason reason) { sessions_.CountRefused(reason); }
   // Returns how many peers have got something to send since the last FinishTurn.
   size_t busy_peers() const { return shared_.dirty.size(); }

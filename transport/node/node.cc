@@ -274,17 +274,9 @@ SendResult Node::SendAppendParts(NodeId node, GroupId group, const MessageView& 
   AdmissionControl* const admission = directory_.Find(node);
   if (admission == nullptr) return send(append, hold);
   const CodecLimits limits = LimitsFor(admission);
-  AppendFlow::Range rest =
+  const EntryRange entries =
       admission->WithFlow([&](AppendFlow& flow) { return flow.OnAppend(group, append, limits); });
-  std::vector<absl::string_view> responses;
-  std::optional<MessageView> cut;  // A copy of each whole append would cost time.
-  for (;;) {
-    const size_t end = EndOfPart(append, rest, limits);
-    const bool is_whole = end - rest.begin == append.entries.size();
-    if (!is_whole) cut = PartOf(append, {rest.begin, end}, &responses);
-    const MessageView& part = is_whole ? append : *cut;
-    // The earlier parts are copied, so that the caller keeps its Hold if a later one is refused.
-    const Hold part_hold = end == rest.end ? hold : Hold();
+  return SendInParts(append, entries, limits, hold, [&](const MessageView& part, Hold part_hold) {
     // An append without entries makes the follower correct the leader, so it needs no share.
     const SendResult result = part.entries.empty()
                                   ? send(part, part_hold)
@@ -292,9 +284,8 @@ SendResult Node::SendAppendParts(NodeId node, GroupId group, const MessageView& 
     if (result != SendResult::kAccepted) {
       admission->WithFlow([&](AppendFlow& flow) { flow.OnRefused(group, part); });
     }
-    if (result != SendResult::kAccepted || end == rest.end) return result;
-    rest.begin = end;
-  }
+    return result;
+  });
 }
 
 ABSL_ATTRIBUTE_NOINLINE SendResult Node::SendFromOutside(NodeId node, GroupId group,
@@ -353,6 +344,12 @@ SendResult Node::Queue(AdmissionControl* admission, const Sending& sending,
   if (queued == nullptr) {
     return admission->Refuse(sending.lane, payload_bytes, SendResult::kQueueBytes);
   }
+  PassOn(admission, sending, queued, here);
+  return SendResult::kAccepted;
+}
+
+void Node::PassOn(AdmissionControl* admission, const Sending& sending, QueuedMessage* queued,
+                  bool here) {
   queued->admission = admission;
   queued->removals = admission->removals();
   queued->group = sending.group;
@@ -366,7 +363,6 @@ SendResult Node::Queue(AdmissionControl* admission, const Sending& sending,
   } else if (sending.batch == nullptr) {
     loop_.Submit(queued);
   }
-  return SendResult::kAccepted;
 }
 
 bool Node::SendTogether(absl::FunctionRef<void()> send) {

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -112,6 +113,25 @@ class Node final {
     return SendChecked(node, group, message, hold, Way::kInbox);
   }
 
+  // --- For RaftGroups and RaftNetwork ---
+
+  class Batch;
+  // Leaves the flow rules for sent messages to the caller. With `bundles`, which must outlive the
+  // node, also accepts bundles, and lets groups take turns in the queue of appends. Announces
+  // `unconfirmed_bytes_max` in each HELLO. Must be called before Start.
+  void ServeGroups(BundleHandler* bundles, uint64_t unconfirmed_bytes_max);
+  // Closes the links to `node`, whose bundle has had a malformed record.
+  void ReportMalformedRecord(NodeId node);
+  // Returns null if `node` has never been a peer.
+  AdmissionControl* FindAdmission(NodeId node) const { return directory_.Find(node); }
+  // Returns the limits of this node and of the links to a peer. `admission` can be null.
+  CodecLimits LimitsFor(const AdmissionControl* admission) const {
+    const MessageLimits peer = admission == nullptr ? MessageLimits() : admission->link_limits();
+    return {std::min<size_t>(limits_.message_bytes_max, peer.bytes_max),
+            std::min<size_t>(limits_.entries_max, peer.entries_max)};
+  }
+  const Clock* clock() const { return clock_; }
+
   // See AdapterApi::SendTogether.
   bool SendTogether(absl::FunctionRef<void()> send);
 
@@ -211,12 +231,6 @@ class Node final {
   bool NeedsCheck(const MessageView& message, Hold hold) {
     return core_.turn()->checks_holds() && !hold.empty() && limits_.Allow(message);
   }
-  // Returns the limits of this node and of the links to a peer. `admission` can be null.
-  CodecLimits LimitsFor(const AdmissionControl* admission) const {
-    const MessageLimits peer = admission == nullptr ? MessageLimits() : admission->link_limits();
-    return {std::min<size_t>(limits_.message_bytes_max, peer.bytes_max),
-            std::min<size_t>(limits_.entries_max, peer.entries_max)};
-  }
   // Returns kAccepted, or why `message` cannot be sent to a peer, whatever its queues contain.
   ABSL_ATTRIBUTE_ALWAYS_INLINE SendResult Check(AdmissionControl* admission,
                                                 const MessageView& message, size_t size_bound) {
@@ -246,7 +260,7 @@ class Node final {
   template <typename Sender>
   SendResult SendByRules(NodeId node, GroupId group, const MessageView& message, Hold hold,
                          Sender send) {
-    if (!options_.flow_rules) return send(message, hold);
+    if (!applies_flow_rules_) return send(message, hold);
     switch (message.type) {
       case MessageType::kApp:
         if (message.entries.empty()) return send(message, hold);
@@ -272,9 +286,6 @@ class Node final {
                          Way way);
   // Implements SendBatch for so few messages that the event loop and Stop can wait for them.
   void SendPart(absl::Span<BatchMessage> messages);
-  // Checks a message for the inbox, and adds a copy of it to `batch`.
-  SendResult AddToBatch(NodeId node, GroupId group, const MessageView& message, Hold hold,
-                        MessageBatch* batch);
   // Records a message that was sent without being queued.
   SendResult OnSent() {
     loop_.set_unsent();
@@ -284,6 +295,10 @@ class Node final {
   // loop does not end during the call.
   SendResult Queue(AdmissionControl* admission, const Sending& sending, const MessageView& message,
                    Hold hold, bool on_loop_thread);
+
+  // Gives a message that has entered its queue to the event loop.
+  void PassOn(AdmissionControl* admission, const Sending& sending, QueuedMessage* queued,
+              bool here);
 
   // Sends the message of a call. Ends the call if that is not possible.
   CallId StartCall(NodeId node, Sending sending, const MessageView& message, Hold hold,
@@ -316,7 +331,9 @@ class Node final {
   Endpoints endpoints_;
   Core core_;
   TransferTable transfers_;
-  const bool has_detour_ = options_.flow_rules || core_.turn()->checks_holds();
+  // These two never change after Start.
+  bool applies_flow_rules_ = options_.flow_rules;
+  bool has_detour_ = applies_flow_rules_ || core_.turn()->checks_holds();
 
   std::atomic<State> state_{State::kNew};
   std::atomic<CallId> last_call_{0};
@@ -329,6 +346,32 @@ class Node final {
   Mutex mu_;
   absl::flat_hash_set<NodeId> permanent_ ABSL_GUARDED_BY(mu_);  // Peers that never become idle.
   TransportStatus last_status_ ABSL_GUARDED_BY(mu_);
+};
+
+// Passes messages to the event loop together, when it is destroyed. Applies no flow rules. Stop and
+// the event loop can wait for an instance, so it must be short-lived, and no callback of a Raft may
+// run while it exists. Not thread-safe.
+class Node::Batch {
+ public:
+  // `copied_bytes` is about the size of the payloads that have no Hold.
+  Batch(Node* node, uint64_t copied_bytes);
+  ~Batch();
+  Batch(const Batch&) = delete;
+  Batch& operator=(const Batch&) = delete;
+
+  // Returns false before Start and after Stop.
+  bool runs() const { return runs_; }
+  // Like Node::Send.
+  SendResult Send(NodeId node, GroupId group, const MessageView& message, Hold hold);
+  // Sends a copy of a result of BundleMessage. Returns false if its messages must be sent one by
+  // one, because some of them could be refused.
+  bool SendBundle(AdmissionControl* admission, Lane lane, const MessageView& bundle);
+
+ private:
+  Node* const node_;
+  Visit visit_;
+  const bool runs_;
+  std::optional<MessageBatch> messages_;  // Empty if this thread has the event loop.
 };
 
 }  // namespace hawser

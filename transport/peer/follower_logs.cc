@@ -30,9 +30,8 @@ void FollowerLogs::NoteMessage(GroupId group) {
 
 void FollowerLogs::Prepare(bool reachable) {
   reachable_ = reachable;
-  const uint64_t messages =
-      MessagesOfType(send_->encoder(Lane::kAppend).counters(), MessageType::kApp) +
-      MessagesOfType(send_->encoder(Lane::kUrgent).counters(), MessageType::kHeartbeat);
+  const uint64_t messages = MessagesOf(kSentAppends, MessageType::kApp) +
+                            MessagesOf(kSentUrgent, MessageType::kHeartbeat);
   if (std::exchange(leader_messages_, messages) != messages) leader_message_ns_ = prepared_ns_;
   prepared_ns_ = turn_->now_ns();
 }
@@ -45,8 +44,8 @@ void FollowerLogs::Look(absl::Span<const GroupStatus> busiest, LogEnds* ends) {
 }
 
 template <typename Visit>
-bool FollowerLogs::WalkSlots(Lane lane, size_t* budget, Visit visit) {
-  const SlotTable& slots = send_->encoder(lane).slots();
+bool FollowerLogs::WalkSlots(Table table, size_t* budget, Visit visit) {
+  const SlotTable& slots = SlotsOf(table);
   for (; next_slot_ < slots.size(); ++next_slot_, --*budget) {
     if (*budget == 0) return false;
     visit(*slots.Get(next_slot_));
@@ -68,15 +67,14 @@ bool FollowerLogs::Sweep(const GroupLoad& load, LogEnds* ends, size_t* budget) {
     end->seen_ns = turn_->now_ns();
   };
   if (phase_ == Phase::kAppends) {
-    if (!WalkSlots(Lane::kAppend, budget, compare)) return false;
-    found_.incomplete =
-        IsFull(send_->encoder(Lane::kAppend).slots()) || IsFull(responses().slots());
+    if (!WalkSlots(kSentAppends, budget, compare)) return false;
+    found_.incomplete = IsFull(kSentAppends) || IsFull(kReceivedUrgent);
     other_logs_ = std::exchange(found_, OtherLogs());
     watched_ = std::exchange(next_watched_, Filter());
     phase_ = Phase::kTerms;
   }
   if (phase_ == Phase::kTerms) {
-    if (!ends->empty() && !WalkSlots(Lane::kUrgent, budget, see_term)) return false;
+    if (!ends->empty() && !WalkSlots(kSentUrgent, budget, see_term)) return false;
     phase_ = Phase::kLags;
   }
   if (phase_ == Phase::kLags) {
@@ -109,8 +107,8 @@ FollowerLogs::Distance FollowerLogs::Compare(const SlotState& sent, LogEnds* end
   // Without a confirmation, it is unknown what the peer has, unless it would have sent one.
   const bool known =
       follows &&
-      (confirmed != 0 || (MessagesOfType(responses().counters(), MessageType::kAppResp) != 0 &&
-                          !IsFull(responses().slots()) && !responses().slots().misses_groups()));
+      (confirmed != 0 || (MessagesOf(kReceivedUrgent, MessageType::kAppResp) != 0 &&
+                          !IsFull(kReceivedUrgent) && !SlotsOf(kReceivedUrgent).misses_groups()));
   if (!known || confirmed >= end->index) {
     lags_.Erase(group);
     return {known};
@@ -184,16 +182,40 @@ void FollowerLogs::Forget(GroupId group) {
     if (slot == nullptr) continue;
     Forgotten* const forgotten = forgotten_.FindOrAdd(group);
     forgotten->slots[table] = {slot->term, slot->index};
-    forgotten->confirmed_index = responses().ConfirmedIndex(group);
+    forgotten->confirmed_index = LastConfirmed(group);
     forgotten->seen_ns = turn_->now_ns();
   }
 }
 
+const BundledLogs& FollowerLogs::BundledOf(Table table) const {
+  const Lane lane = LaneOfTable(table);
+  return IsSent(table) ? send_->bundled(lane) : receiver_->bundled(lane);
+}
+
+const SlotTable& FollowerLogs::SlotsOf(Table table) const {
+  if (BundledOf(table).active()) return BundledOf(table).slots();
+  const Lane lane = LaneOfTable(table);
+  return IsSent(table) ? send_->encoder(lane).slots() : receiver_->decoder(lane).slots();
+}
+
 const SlotState* FollowerLogs::AnySlot(Table table, GroupId group) const {
-  const Lane lane =
-      table == kSentAppends || table == kReceivedAppends ? Lane::kAppend : Lane::kUrgent;
-  const bool is_sent = table == kSentAppends || table == kSentUrgent;
-  return is_sent ? send_->encoder(lane).StateOf(group) : receiver_->decoder(lane).StateOf(group);
+  if (BundledOf(table).active()) return BundledOf(table).StateOf(group);
+  const Lane lane = LaneOfTable(table);
+  return IsSent(table) ? send_->encoder(lane).StateOf(group)
+                       : receiver_->decoder(lane).StateOf(group);
+}
+
+uint64_t FollowerLogs::MessagesOf(Table table, MessageType type) const {
+  const Lane lane = LaneOfTable(table);
+  const CodecCounters& singles =
+      IsSent(table) ? send_->encoder(lane).counters() : receiver_->decoder(lane).counters();
+  return MessagesOfType(singles, type) + MessagesOfType(BundledOf(table).counters(), type);
+}
+
+uint64_t FollowerLogs::LastConfirmed(GroupId group) const {
+  const BundledLogs& bundled = BundledOf(kReceivedUrgent);
+  return bundled.active() ? bundled.ConfirmedIndex(group)
+                          : receiver_->decoder(Lane::kUrgent).ConfirmedIndex(group);
 }
 
 const SlotState* FollowerLogs::Slot(Table table, GroupId group) const {
@@ -205,14 +227,14 @@ const SlotState* FollowerLogs::Slot(Table table, GroupId group) const {
 
 bool FollowerLogs::IsConfirmationForgotten(GroupId group) const {
   const Forgotten* const forgotten = forgotten_.Find(group);
-  const SlotState* const slot = forgotten == nullptr ? nullptr : responses().StateOf(group);
+  const SlotState* const slot = forgotten == nullptr ? nullptr : AnySlot(kReceivedUrgent, group);
   return slot != nullptr && (slot->index != 0 || slot->rejected) &&
          slot->index == forgotten->slots[kReceivedUrgent].second &&
-         responses().ConfirmedIndex(group) == forgotten->confirmed_index;
+         LastConfirmed(group) == forgotten->confirmed_index;
 }
 
 uint64_t FollowerLogs::ConfirmedIndex(GroupId group) const {
-  return IsConfirmationForgotten(group) ? 0 : responses().ConfirmedIndex(group);
+  return IsConfirmationForgotten(group) ? 0 : LastConfirmed(group);
 }
 
 uint64_t FollowerLogs::ReceivedTerm(GroupId group) const {
@@ -224,8 +246,9 @@ uint64_t FollowerLogs::ReceivedTerm(GroupId group) const {
   return term;
 }
 
-bool FollowerLogs::IsFull(const SlotTable& slots) const {
-  return slots.size() >= send_->encoder(Lane::kAppend).groups_max();
+bool FollowerLogs::IsFull(Table table) const {
+  if (BundledOf(table).active()) return SlotsOf(table).misses_groups();
+  return SlotsOf(table).size() >= send_->encoder(Lane::kAppend).groups_max();
 }
 
 std::vector<LogStatus> FollowerLogs::Describe(absl::Span<const GroupStatus> busiest) const {

@@ -27,8 +27,10 @@ namespace hawser {
 
 // Compares what the codec knows about the logs of a peer with the ends of these logs.
 //
-// Messages only update the slots of the codec, as they must anyway. Sweep reads the slots, a few at
-// a time. The members that the application has set decide whether the peer belongs to a group.
+// Messages only update the slots of the codec, as they must anyway, or those of the BundledLogs.
+// Sweep reads the slots, a few at a time.
+//
+// The members that the application has set decide whether the peer belongs to a group.
 // Without them, a follower that lacks entries has left its group if it could get messages of the
 // group, and gets none, because a leader keeps sending messages to each of its followers.
 // Each Peer has one instance. Loop thread only.
@@ -70,7 +72,7 @@ class FollowerLogs {
   // Returns the state after the peer's last response in `group`, or null if that is forgotten.
   const SlotState* LastResponse(GroupId group) const {
     const bool is_forgotten = !forgotten_.empty() && IsConfirmationForgotten(group);
-    return is_forgotten ? nullptr : responses().StateOf(group);
+    return is_forgotten ? nullptr : AnySlot(kReceivedUrgent, group);
   }
   // Returns the last entry that the peer has confirmed, or 0.
   uint64_t ConfirmedIndex(GroupId group) const;
@@ -119,9 +121,9 @@ class FollowerLogs {
   static size_t BitOf(GroupId group) { return group * 0x9e3779b97f4a7c15u >> (64 - kFilterBits); }
   void NoteMessage(GroupId group);
 
-  // Calls `visit` for the next slots of the encoder of `lane`. Returns true after the last one.
+  // Calls `visit` for the next slots of `table`. Returns true after the last one.
   template <typename Visit>
-  bool WalkSlots(Lane lane, size_t* budget, Visit visit);
+  bool WalkSlots(Table table, size_t* budget, Visit visit);
   // Updates `ends` and `lags_` for the group whose last append is `sent`.
   Distance Compare(const SlotState& sent, LogEnds* ends);
   // Returns whether this node and the peer are both members of `group`, or nothing if the
@@ -138,9 +140,18 @@ class FollowerLogs {
   bool IsConfirmationForgotten(GroupId group) const;
   // Returns the highest term in the messages of the peer.
   uint64_t ReceivedTerm(GroupId group) const;
-  // Returns true if a group may lack a slot in `slots`.
-  bool IsFull(const SlotTable& slots) const;
-  const MessageDecoder& responses() const { return receiver_->decoder(Lane::kUrgent); }
+  // Returns true if a group may lack a slot in `table`.
+  bool IsFull(Table table) const;
+  const SlotTable& SlotsOf(Table table) const;
+  const BundledLogs& BundledOf(Table table) const;
+  // Returns how many messages of `type` the table has seen in all epochs.
+  uint64_t MessagesOf(Table table, MessageType type) const;
+  // Returns what the last response in `group` has confirmed, even if that is forgotten.
+  uint64_t LastConfirmed(GroupId group) const;
+  static Lane LaneOfTable(Table table) {
+    return table == kSentAppends || table == kReceivedAppends ? Lane::kAppend : Lane::kUrgent;
+  }
+  static bool IsSent(Table table) { return table == kSentAppends || table == kSentUrgent; }
 
   const Turn* const turn_;
   const NodeId peer_;

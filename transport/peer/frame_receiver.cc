@@ -72,21 +72,25 @@ ABSL_ATTRIBUTE_ALWAYS_INLINE inline Lease LeaseOn(ReceiveBuffer* buffer) {
 
 }  // namespace
 
-FrameReceiver::FrameReceiver(Turn* turn, AdmissionControl* admission, const CodecLimits& limits,
-                             std::shared_ptr<LeaseAccount> leases, RaftHandler* handler,
+FrameReceiver::FrameReceiver(const NodeShared* shared, AdmissionControl* admission,
+                             const CodecLimits& limits, std::shared_ptr<LeaseAccount> leases,
                              CallTable* calls)
-    : turn_(turn),
+    : turn_(shared->turn),
       admission_(admission),
       node_(admission->node()),
       message_bytes_max_(limits.message_bytes_max),
-      merge_runs_(turn->options().merge_runs),
-      flow_rules_(turn->options().flow_rules),
+      merge_runs_(turn_->options().merge_runs),
+      flow_rules_(turn_->options().flow_rules),
+      notes_responses_(flow_rules_ && !shared->replicas_keep_flow),
+      notes_messages_(notes_responses_ || (flow_rules_ && merge_runs_) ||
+                      shared->bundle_handler != nullptr),
       leases_(std::move(leases)),
-      handler_(handler),
+      handler_(shared->handler),
+      bundle_handler_(shared->bundle_handler),
       calls_(calls),
       decoders_{MessageDecoder(limits), MessageDecoder(limits), MessageDecoder(limits)},
       run_(limits),
-      limit_(turn->options().message_bytes_max, &FitMessage),
+      limit_(turn_->options().message_bytes_max, &FitMessage),
       budget_(admission->budget()) {}
 
 bool FrameReceiver::has_fragments() const {
@@ -112,13 +116,16 @@ ABSL_ATTRIBUTE_HOT CloseReason FrameReceiver::Receive(const FrameHeader& header,
   return reason;
 }
 
-ABSL_ATTRIBUTE_NOINLINE void FrameReceiver::NoteFlow(const DecodedMessage& decoded) {
+ABSL_ATTRIBUTE_NOINLINE void FrameReceiver::NoteMessage(const DecodedMessage& decoded, Lane lane) {
   const GroupId group = decoded.group;
   const MessageView& message = decoded.message;
-  if (message.type == MessageType::kAppResp) {
-    admission_->WithFlow([&](AppendFlow& flow) { flow.OnResponse(group, message); });
-  } else if (merge_runs_) {
+  BundledLogs& bundled = bundled_[static_cast<int>(lane)];
+  if (bundled.active()) bundled.OnMessage(group, message);
+  if (message.type != MessageType::kAppResp) {
+    if (!flow_rules_ || !merge_runs_) return;
     admission_->WithFlow([&](AppendFlow& flow) { flow.OnReceived(group, message); });
+  } else if (notes_responses_) {
+    admission_->WithFlow([&](AppendFlow& flow) { flow.OnResponse(group, message); });
   }
 }
 
@@ -131,10 +138,10 @@ bool FrameReceiver::BeginRun() {
 }
 
 ABSL_ATTRIBUTE_ALWAYS_INLINE inline CloseReason FrameReceiver::DeliverPlain(
-    const DecodedMessage& decoded, Tally originals, ReceiveBuffer* buffer) {
+    const DecodedMessage& decoded, Lane lane, Tally originals, ReceiveBuffer* buffer) {
   if (!turn_->BeforeMessage()) return CloseReason::kLocalStop;
   received_.Add(originals);
-  if (flow_rules_) NoteFlow(decoded);
+  if (notes_messages_) NoteMessage(decoded, lane);
   handler_->OnMessage(node_, decoded.group, decoded.message, LeaseOn(buffer));
   return turn_->message_rejected() ? CloseReason::kResourceExhausted : CloseReason::kNone;
 }
@@ -144,7 +151,8 @@ ABSL_ATTRIBUTE_ALWAYS_INLINE inline CloseReason FrameReceiver::Deliver(DecodedMe
                                                                        ReceiveBuffer* buffer) {
   if (ABSL_PREDICT_FALSE(IsSpecial(decoded->message))) return DeliverSpecial(decoded, lane, buffer);
   const uint64_t bytes = PayloadBytes(decoded->message);
-  return DeliverPlain(*decoded, {1, bytes}, NeedsLease(decoded->message, bytes) ? buffer : nullptr);
+  return DeliverPlain(*decoded, lane, {1, bytes},
+                      NeedsLease(decoded->message, bytes) ? buffer : nullptr);
 }
 
 void FrameReceiver::Keep(const std::shared_ptr<const void>& arrays, size_t bytes,
@@ -155,8 +163,8 @@ void FrameReceiver::Keep(const std::shared_ptr<const void>& arrays, size_t bytes
 
 ABSL_ATTRIBUTE_NOINLINE void FrameReceiver::KeepDecodedArrays(const MessageView& message, Lane lane,
                                                               ReceiveBuffer* buffer) {
-  // The application sees only the bytes of these two types.
-  if (message.type == kCallType || message.type == kCallResponseType || !buffer->shared()) return;
+  // The application sees only the bytes of Hawser's own types.
+  if (static_cast<int>(message.type) >= kMessageTypeCount || !buffer->shared()) return;
   decoders_[static_cast<int>(lane)].ReleaseArrays(
       message, [&](const auto& arrays, size_t bytes) { Keep(arrays, bytes, buffer); });
 }
@@ -182,7 +190,7 @@ ABSL_ATTRIBUTE_NOINLINE CloseReason FrameReceiver::DeliverOrCopy(DecodedMessage*
   const int lane = static_cast<int>(header.lane);
   if (joiners_[lane].busy()) return CloseReason::kBadFrame;
   MessageDecoder& decoder = decoders_[lane];
-  const bool copy_all = header.lane != Lane::kUrgent && leases_->OverHalf();
+  const bool copy_all = leases_->OverHalf();
   if (merge_runs_ && header.count > 1) return ReceiveRuns(header, body, buffer, copy_all);
   DecodedMessage& decoded = decoded_;
   for (int left = header.count; left > 0; --left) {
@@ -192,12 +200,12 @@ ABSL_ATTRIBUTE_NOINLINE CloseReason FrameReceiver::DeliverOrCopy(DecodedMessage*
     CloseReason reason;
     const bool is_call = (message.zero_fields & kCallBit) != 0;
     if (decoded.is_plain_response && ABSL_PREDICT_TRUE(!is_call)) {
-      reason = DeliverPlain(decoded, {1, 0}, /*buffer=*/nullptr);
+      reason = DeliverPlain(decoded, header.lane, {1, 0}, /*buffer=*/nullptr);
     } else if (ABSL_PREDICT_TRUE(!copy_all && !is_call &&
                                  (decoded.is_single_entry || IsAppendInFrame(message, decoder)))) {
       const uint64_t bytes =
           decoded.is_single_entry ? message.entries[0].data.size() : PayloadBytes(message);
-      reason = DeliverPlain(decoded, {1, bytes}, buffer);
+      reason = DeliverPlain(decoded, header.lane, {1, bytes}, buffer);
       if (ABSL_PREDICT_FALSE(buffer->TakeLent())) KeepDecodedArrays(message, header.lane, buffer);
     } else {
       reason = DeliverOrCopy(&decoded, header.lane, buffer, copy_all);
@@ -234,9 +242,10 @@ CloseReason FrameReceiver::DeliverRun(Lane lane, ReceiveBuffer* buffer, bool cop
   const DecodedMessage& merged = run_.Merged();
   const Tally originals = run_.originals();
   run_.Clear();
-  if (merged.message.entries.empty()) return DeliverPlain(merged, originals, /*buffer=*/nullptr);
+  if (merged.message.entries.empty())
+    return DeliverPlain(merged, lane, originals, /*buffer=*/nullptr);
   if (!copy_all) {
-    const CloseReason reason = DeliverPlain(merged, originals, buffer);
+    const CloseReason reason = DeliverPlain(merged, lane, originals, buffer);
     if (buffer->TakeLent() && buffer->shared()) {
       run_.ReleaseArrays([&](const auto& arrays, size_t bytes) { Keep(arrays, bytes, buffer); });
     }
@@ -246,7 +255,7 @@ CloseReason FrameReceiver::DeliverRun(Lane lane, ReceiveBuffer* buffer, bool cop
   const Lease block = CopyOut(&copy.message);
   if (block.empty()) return CloseReason::kResourceExhausted;
   messages_copied_ += originals.messages;
-  const CloseReason reason = DeliverPlain(copy, originals, block.buffer());
+  const CloseReason reason = DeliverPlain(copy, lane, originals, block.buffer());
   ChargeCopy(copy.message, block.buffer());
   return reason;
 }
@@ -315,6 +324,7 @@ ABSL_ATTRIBUTE_NOINLINE CloseReason FrameReceiver::DeliverSpecial(DecodedMessage
                                                                   ReceiveBuffer* buffer) {
   MessageView* const message = &decoded->message;
   if (IsLocalOnly(message->type)) return CloseReason::kLocalOnlyType;
+  if (message->type == kBundleType) return DeliverBundle(*message, lane, buffer);
   const bool numbered = (message->zero_fields & kCallBit) != 0;
   const uint64_t call = numbered ? decoders_[static_cast<int>(lane)].TakeCall(message) : 0;
   if (!turn_->BeforeMessage()) return CloseReason::kLocalStop;

@@ -7,8 +7,10 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <vector>
 
 #include "absl/strings/string_view.h"
+#include "codec/bundle.h"
 #include "codec/history_body.h"
 #include "codec/message_codec.h"
 #include "transport/close_reason.h"
@@ -17,9 +19,11 @@
 #include "transport/memory/receive_memory.h"
 #include "transport/ownership.h"
 #include "transport/peer/call_table.h"
+#include "transport/peer/node_shared.h"
 #include "transport/peer/receive_limit.h"
 #include "transport/raft_handler.h"
 #include "transport/stream/admission_control.h"
+#include "transport/stream/bundled_logs.h"
 #include "transport/stream/message_run.h"
 #include "transport/stream/turn.h"
 #include "transport/types.h"
@@ -40,8 +44,8 @@ class FrameReceiver {
  public:
   // Receives the frames of the node of `admission`. `leases` counts the memory that the application
   // keeps. All pointers must outlive the FrameReceiver.
-  FrameReceiver(Turn* turn, AdmissionControl* admission, const CodecLimits& limits,
-                std::shared_ptr<LeaseAccount> leases, RaftHandler* handler, CallTable* calls);
+  FrameReceiver(const NodeShared* shared, AdmissionControl* admission, const CodecLimits& limits,
+                std::shared_ptr<LeaseAccount> leases, CallTable* calls);
   FrameReceiver(const FrameReceiver&) = delete;
   FrameReceiver& operator=(const FrameReceiver&) = delete;
 
@@ -60,6 +64,7 @@ class FrameReceiver {
   // Starts an epoch, in which no message refers to an earlier one.
   void BeginEpoch() {
     for (MessageDecoder& decoder : decoders_) decoder.Reset();
+    for (BundledLogs& logs : bundled_) logs.EndEpoch();
     ForgetHistory();
   }
   void ForgetHistory() { expander_.reset(); }
@@ -72,6 +77,7 @@ class FrameReceiver {
   bool has_fragments() const;
 
   const MessageDecoder& decoder(Lane lane) const { return decoders_[static_cast<int>(lane)]; }
+  const BundledLogs& bundled(Lane lane) const { return bundled_[static_cast<int>(lane)]; }
   ReceiveLimit& limit() { return limit_; }
   Tally received() const { return received_; }
   // Returns how many messages were copied because of the memory limit.
@@ -90,8 +96,10 @@ class FrameReceiver {
   CloseReason DeliverInPlace(DecodedMessage* decoded, Lane lane, ReceiveBuffer* buffer);
   // Delivers a message that is not special. `originals` are the messages that it stands for.
   // `buffer` is null if the message needs no Lease.
-  CloseReason DeliverPlain(const DecodedMessage& decoded, Tally originals, ReceiveBuffer* buffer);
-  // Delivers a message of a call, and refuses types that are never sent.
+  CloseReason DeliverPlain(const DecodedMessage& decoded, Lane lane, Tally originals,
+                           ReceiveBuffer* buffer);
+  CloseReason DeliverBundle(const MessageView& bundle, Lane lane, ReceiveBuffer* buffer);
+  // Delivers a bundle or a message of a call, and refuses types that are never sent.
   CloseReason DeliverSpecial(DecodedMessage* decoded, Lane lane, ReceiveBuffer* buffer);
   // Lets `buffer` keep the arrays of `message`, which is the last one of the decoder of `lane`.
   void KeepDecodedArrays(const MessageView& message, Lane lane, ReceiveBuffer* buffer);
@@ -110,8 +118,10 @@ class FrameReceiver {
   CloseReason DeliverRun(Lane lane, ReceiveBuffer* buffer, bool copy_all);
   // Returns true if `decoded_` has begun a run.
   bool BeginRun();
-  // Shows a message that is about to be delivered to the flow rules.
-  void NoteFlow(const DecodedMessage& decoded);
+  // Shows a message that is about to be delivered to the flow rules and the BundledLogs.
+  void NoteMessage(const DecodedMessage& decoded, Lane lane);
+  // Shows the commit indexes of `records` to the flow rules, for the merging of later runs.
+  void NoteCommits(absl::Span<const BundledHead> records);
 
   Turn* const turn_;
   AdmissionControl* const admission_;
@@ -119,8 +129,11 @@ class FrameReceiver {
   const uint64_t message_bytes_max_;
   const bool merge_runs_;
   const bool flow_rules_;
+  const bool notes_responses_;  // False if the replicas keep the state of the flow rules.
+  const bool notes_messages_;   // True if NoteMessage can have something to do.
   const std::shared_ptr<LeaseAccount> leases_;
   RaftHandler* const handler_;
+  BundleHandler* const bundle_handler_;  // Can be null.
   CallTable* const calls_;
   std::array<MessageDecoder, kLaneCount> decoders_;  // By lane.
   std::array<FragmentJoiner, kLaneCount> joiners_;   // By lane.
@@ -131,6 +144,8 @@ class FrameReceiver {
   ReceiveLimit limit_;
   const std::shared_ptr<MemoryBudget> budget_;
   std::unique_ptr<ChargedHistory<HistoryExpander>> expander_;  // Null if the epoch has no history.
+  std::array<BundledLogs, kLaneCount> bundled_;                // By lane.
+  std::vector<BundledHead> records_;  // Those of the bundle that is being delivered.
 };
 
 }  // namespace hawser

@@ -111,7 +111,7 @@ void FrameSender::SendQueuedFragment(Lane lane, size_t room, bool whole) {
       std::min(wanted, kGatherSegmentsMax));
   SendFragment(message, room, whole, absl::MakeSpan(segments));
   // Until now the message was in its queue: it is not lost if the link fails before the end.
-  if (fragments.left == 0) outbox_->Sent(lane, {1, message->payload_bytes});
+  if (fragments.left == 0) outbox_->Sent(lane, 1);
 }
 
 void FrameSender::SendFragment(QueuedMessage* message, size_t room, bool whole,
@@ -144,7 +144,7 @@ void FrameSender::SendFragment(QueuedMessage* message, size_t room, bool whole,
   if (header.first) StoreLittle<uint32_t>(left, memory.data + kFrameHeaderBytes);
   fragments.Take(copied, memory.data + head);
   if (last) {
-    stream_->AddMessage(*message);
+    stream_->AddMessage(message);
     StartTimers(lane, header.sequence, message->accepted_ns);
   }
   if (count == 0 && compressed_.HasHistory(lane)) {

@@ -20,6 +20,7 @@
 #include "transport/link/recording/link_recorder.h"
 #include "transport/link_reason.h"
 #include "transport/memory/message_pool.h"
+#include "transport/peer/bundle_handler.h"
 #include "transport/raft_handler.h"
 #include "transport/stream/group_load.h"
 #include "transport/stream/loop_thread.h"
@@ -79,6 +80,10 @@ struct NodeShared : NodeParts {
   std::function<void(NodeId)> on_process_ended;
   // See AdapterApi::WatchConnections. Can be empty.
   std::function<void(NodeId, LinkKind, bool)> on_connected;
+  // See Node::ServeGroups, which sets these members before the node starts.
+  bool replicas_keep_flow = false;
+  BundleHandler* bundle_handler = nullptr;
+  uint64_t unconfirmed_bytes_max = 0;
 
   absl::btree_map<NodeId, std::unique_ptr<Peer>> peers;
   std::vector<Peer*> dirty;            // Peers whose Pump must run at the end of the turn.

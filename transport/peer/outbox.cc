@@ -24,16 +24,21 @@ uint64_t RaftEntries(MessageType type, uint64_t entries) {
   return type == kCallType || type == kCallResponseType ? 0 : entries;
 }
 
-// Returns the message of `lane` of which some fragments were sent, or nullptr.
-const QueuedMessage* PartlySent(const SendStream& stream, const SendQueue& queue, Lane lane) {
-  return stream.fragments(lane).left > 0 ? queue.front(lane) : nullptr;
+uint64_t RaftEntries(const QueuedMessage& message) {
+  return IsBundle(message) ? TotalsOf(message.view).entries
+                           : RaftEntries(message.view.type, message.view.entries.size());
 }
 
 }  // namespace
 
 void Outbox::Add(QueuedMessage* message) {
-  ledger_.Accept(message->payload_bytes);
-  entries_.waiting += RaftEntries(message->view.type, message->view.entries.size());
+  ledger_.accepted.Add(TallyOf(*message));
+  ledger_.queued.Add(TallyOf(*message));
+  entries_.waiting += RaftEntries(*message);
+  IsBundle(*message) ? PlaceBundle(message) : Place(message);
+}
+
+void Outbox::Place(QueuedMessage* message) {
   if (QueuedMessage* older = queue_.TakeSuperseded(*message)) {
     if (!shared_->turn->HasBug(PlantedBug::kHeartbeatUncounted)) {
       ledger_.Supersede(older->payload_bytes);
@@ -63,14 +68,16 @@ void Outbox::TakeBack(Lane lane, const DecodedMessage& message) {
   queue_.Push(queued);
 }
 
-void Outbox::Sent(Lane lane, Tally tally) {
-  ledger_.Post(tally);
-  for (uint64_t i = 0; i < tally.messages; ++i) {
+void Outbox::Sent(Lane lane, size_t count) {
+  Tally tally;
+  for (size_t i = 0; i < count; ++i) {
     QueuedMessage* const message = queue_.Pop(lane);
+    tally.Add(TallyOf(*message));
     if (message->role != CallRole::kNone) calls_->OnSent(message);
     admission_->RemoveArrays(*message);
     shared_->messages->Release(message);
   }
+  ledger_.Post(tally);
   Left(lane, tally);
 }
 
@@ -79,6 +86,7 @@ ABSL_ATTRIBUTE_HOT void Outbox::Acknowledge(const InFlightMessages& messages) {
   const uint64_t entries = RaftEntries(messages.type, messages.entries);
   entries_.waiting -= entries;
   entries_.acknowledged += entries;
+  if (messages.bundle != nullptr) shared_->messages->Release(messages.bundle);
   if (messages.type != MessageType::kSnap) return;
   for (uint64_t i = 0; i < messages.tally.messages; ++i) {
     shared_->turn->NoteCallback();
@@ -118,15 +126,22 @@ void Outbox::Outage::Add(GroupId group, Tally messages, bool snapshot, LossReaso
 void Outbox::LoseInFlight(const InFlightMessages& messages, LossReason reason) {
   ledger_.LoseInFlight(messages.tally, reason);
   entries_.waiting -= RaftEntries(messages.type, messages.entries);
+  if (messages.bundle != nullptr) {
+    ReportBundle(*messages.bundle, reason);
+    return shared_->messages->Release(messages.bundle);
+  }
   if (IsUntold(messages.role)) return;
   outage_.Add(messages.group, messages.tally, messages.type == MessageType::kSnap, reason);
 }
 
 void Outbox::Lose(QueuedMessage* message, LossReason reason) {
-  const Tally tally = {1, message->payload_bytes};
-  ledger_.LoseQueued(message->payload_bytes, reason);
-  entries_.waiting -= RaftEntries(message->view.type, message->view.entries.size());
-  if (!IsUntold(message->role)) {
+  const Tally tally = TallyOf(*message);
+  ledger_.queued.Subtract(tally);
+  ledger_.lost[static_cast<int>(reason)].Add(tally);
+  entries_.waiting -= RaftEntries(*message);
+  if (IsBundle(*message)) {
+    ReportBundle(*message, reason);
+  } else if (!IsUntold(message->role)) {
     outage_.Add(message->group, tally, message->view.type == MessageType::kSnap, reason);
   }
   if (message->role != CallRole::kNone) calls_->OnLost(message, reason);
@@ -146,7 +161,7 @@ void Outbox::LoseAllQueued(LossReason reason) {
     while (queue_.front(lane) != nullptr) LoseFront(lane, reason);
   }
   outage_ = Outage();
-  admission_->WithFlow([](AppendFlow& flow) { flow.OnLoss(); });
+  admission_->OnLoss();
 }
 
 void Outbox::LoseCalls(LossReason reason) {
@@ -163,6 +178,7 @@ void Outbox::LoseResponses() {
 
 void Outbox::LoseBehindGap() {
   if (outage_.groups.empty()) return;
+  Unbundle();
   const auto which = [this](const QueuedMessage& message) {
     return !IsUntold(message.role) && outage_.groups.contains(message.group);
   };
@@ -170,6 +186,7 @@ void Outbox::LoseBehindGap() {
 }
 
 void Outbox::LoseOverLimit(Lane lane, absl::FunctionRef<bool(const QueuedMessage&)> exceeds) {
+  Unbundle();
   absl::flat_hash_set<GroupId> gaps;
   const auto is_out = [&](const QueuedMessage& message) {
     const bool is_append = lane == Lane::kAppend && !IsUntold(message.role);
@@ -184,6 +201,8 @@ void Outbox::LoseOverLimit(Lane lane, absl::FunctionRef<bool(const QueuedMessage
 }
 
 bool Outbox::Expire(Lane lane, int64_t waited_ns) {
+  Unbundle();
+  if (lane == Lane::kAppend) queue_.EndTurns();
   const QueuedMessage* const partly_sent = PartlySent(*stream_, queue_, lane);
   // A call that has ended must not be sent, however young it is.
   std::vector<QueuedMessage*> abandoned = calls_->AbandonedRequests(lane);
@@ -211,6 +230,7 @@ int64_t Outbox::UrgentExpiryNs(int64_t waited_ns) const {
 }
 
 void Outbox::KeepNewestUrgent() {
+  Unbundle();
   // The queue can only be read from the oldest message to the newest, so the messages of each group
   // and type are counted first, and then all but the last one are lost.
   absl::flat_hash_map<std::pair<GroupId, MessageType>, int> waiting;
@@ -229,7 +249,7 @@ void Outbox::KeepNewestUrgent() {
 
 bool Outbox::ReportLosses() {
   if (!outage_.open) return false;
-  admission_->WithFlow([](AppendFlow& flow) { flow.OnLoss(); });
+  admission_->OnLoss();
   // The Holds of lost messages are released before the loss is reported.
   shared_->ReleaseHolds();
   const Outage outage = std::exchange(outage_, Outage());

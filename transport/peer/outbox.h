@@ -22,6 +22,9 @@ namespace hawser {
 //
 // Losses are collected and reported to the application together, see ReportLosses. A message of
 // which some fragments were sent is not lost before its link fails, except by LoseAllQueued.
+//
+// A bundle counts as its messages, and becomes single messages before any rule treats them
+// differently: a loss, the turns of groups, or a link that takes no bundles.
 // Each Peer has one instance. Loop thread only.
 // Invariant: the ledger balances, and ledger().queued is what the queue contains.
 class Outbox {
@@ -35,7 +38,11 @@ class Outbox {
   // All pointers must outlive the Outbox. `calls` is notified of messages that belong to calls.
   Outbox(NodeShared* shared, AdmissionControl* admission, const SendStream* stream,
          CallTable* calls)
-      : shared_(shared), admission_(admission), stream_(stream), calls_(calls) {}
+      : shared_(shared),
+        admission_(admission),
+        stream_(stream),
+        calls_(calls),
+        queue_(/*takes_turns=*/shared->bundle_handler != nullptr) {}
   Outbox(const Outbox&) = delete;
   Outbox& operator=(const Outbox&) = delete;
 
@@ -53,14 +60,17 @@ class Outbox {
   // Releases a message that is not in the queue.
   void Drop(QueuedMessage* message) {
     admission_->RemoveArrays(*message);
-    Left(message->lane, {1, message->payload_bytes});
+    Left(message->lane, TallyOf(*message));
     shared_->messages->Release(message);
   }
 
   QueuedMessage* front(Lane lane) const { return queue_.front(lane); }
-  // Records that the first messages of `lane` are in flight, and releases them. `tally` is their
-  // number and size.
-  void Sent(Lane lane, Tally tally);
+  // Replaces the queued bundles by their messages, except one that is partly sent.
+  void Unbundle() {
+    if (queue_.bundles() != 0) UnbundleQueues();
+  }
+  // Records that the first `count` messages or bundles of `lane` are in flight, and releases them.
+  void Sent(Lane lane, size_t count);
   void Acknowledge(const InFlightMessages& messages);
 
   // --- Losses ---
@@ -129,6 +139,16 @@ class Outbox {
     absl::btree_map<GroupId, GroupLoss> groups;
   };
 
+  // Puts a message that the ledger has counted into the queue.
+  void Place(QueuedMessage* message);
+  void PlaceBundle(QueuedMessage* bundle);
+  void UnbundleQueues();
+  // Places the records of `bundle` whose group `is_out` selects as single messages, and then the
+  // rest of the bundle.
+  void Split(QueuedMessage* bundle, absl::FunctionRef<bool(GroupId)> is_out);
+  void PlaceRecord(const QueuedMessage& bundle, const BundledHead& head, BundleReader* reader);
+  void ReportBundle(const QueuedMessage& bundle, LossReason reason);
+
   template <typename Which>
   void LoseIf(Lane lane, Which which, LossReason reason);
   void Lose(QueuedMessage* message, LossReason reason);
@@ -147,6 +167,12 @@ class Outbox {
   int64_t urgent_expired_ns_ = 0;  // When Expire has last lost an urgent message.
   std::array<Tally, kLaneCount> taken_back_;
 };
+
+// Returns the message of `lane` of which some fragments were sent, or nullptr.
+inline const QueuedMessage* PartlySent(const SendStream& stream, const SendQueue& queue,
+                                       Lane lane) {
+  return stream.fragments(lane).left > 0 ? queue.front(lane) : nullptr;
+}
 
 }  // namespace hawser
 

@@ -100,6 +100,21 @@ class AdmissionControl {
     return SendResult::kAccepted;
   }
 
+  // Accepts the messages of a bundle if all of them fit into the first half of their queue.
+  // Otherwise counts nothing, because the caller sends them one by one.
+  bool TryEnterBundle(Lane lane, Tally messages) {
+    if (state() != State::kOpen) return false;
+    Queue& queue = queues_[static_cast<int>(lane)];
+    const Tally queued = queue.Add(messages, budget_.get()) + messages;
+    if (!IsCrowded(lane, queued, /*counts_memory=*/true) && !draining()) return true;
+    CancelBundle(lane, messages);
+    return false;
+  }
+  // Undoes a successful TryEnterBundle.
+  void CancelBundle(Lane lane, Tally messages) {
+    queues_[static_cast<int>(lane)].Subtract(messages, budget_.get());
+  }
+
   // Refuses a message that has entered its queue, and returns `result`. OnWritable will follow.
   SendResult Refuse(Lane lane, uint64_t bytes, SendResult result) {
     Queue& queue = queues_[static_cast<int>(lane)];
@@ -113,12 +128,10 @@ class AdmissionControl {
   bool HasShare(GroupId group, const MessageView& message) {
     const bool is_read =
         message.type == MessageType::kReadIndex || message.type == MessageType::kReadIndexResp;
-    const int lane = static_cast<int>(LaneOfType(message.type));
-    Queue& queue = queues_[lane];
+    const Lane lane = LaneOfType(message.type);
+    Queue& queue = queues_[static_cast<int>(lane)];
     const Tally queued = queue.tally();
-    const bool crowded = queued.messages > messages_max_[lane] / 2 ||
-                         queued.bytes > bytes_max_[lane] / 2 ||
-                         (!is_read && budget_->IsExceededBy(2 * queue.UnitsWith(queued)));
+    const bool crowded = IsCrowded(lane, queued, /*counts_memory=*/!is_read);
     if (!crowded && (is_read || shares_.IsSettledFor(group))) return true;
     if (!is_read) {
       MutexLock lock(&mu_);
@@ -280,6 +293,25 @@ class AdmissionControl {
     MutexLock lock(&mu_);
     return use(flow_);
   }
+  // Makes the flow rules forget what is on its way, because messages may have been lost.
+  void OnLoss() {
+    losses_.fetch_add(1, std::memory_order_relaxed);
+    WithFlow([](AppendFlow& flow) { flow.OnLoss(); });
+  }
+  // Returns the number of calls of OnLoss, for those who keep a FollowerFlow. Any thread.
+  uint32_t losses() const { return losses_.load(std::memory_order_relaxed); }
+
+  // Returns true if bundles would probably travel as they are. Any thread.
+  bool takes_bundles() const { return takes_bundles_.load(std::memory_order_relaxed); }
+  void set_takes_bundles(bool takes) { takes_bundles_.store(takes, std::memory_order_relaxed); }
+
+  // Returns Hello::unconfirmed_bytes_max of the peer. Any thread.
+  uint64_t unconfirmed_bytes_max() const {
+    return unconfirmed_max_.load(std::memory_order_relaxed);
+  }
+  void set_unconfirmed_bytes_max(uint64_t bytes) { unconfirmed_max_.store(bytes); }
+  // Returns a pointer of which each follower keeps a copy while it shares these bytes. Any thread.
+  const std::shared_ptr<void>& unconfirmed_share() const { return unconfirmed_share_; }
 
   NodeId node() const { return node_; }
   const std::shared_ptr<MemoryBudget>& budget() const { return budget_; }
@@ -343,6 +375,13 @@ class AdmissionControl {
     std::atomic<int64_t> full_units{kNeverFull};  // The size at which the budget has refused more.
   };
 
+  // Returns true if `queued` is more than half of what the queue of `lane` may contain.
+  bool IsCrowded(Lane lane, Tally queued, bool counts_memory) const {
+    const int number = static_cast<int>(lane);
+    return queued.messages > messages_max_[number] / 2 || queued.bytes > bytes_max_[number] / 2 ||
+           (counts_memory && budget_->IsExceededBy(2 * queues_[number].UnitsWith(queued)));
+  }
+
   void ChangeArrays(Lane lane, int64_t bytes) {
     const int64_t before = queues_[static_cast<int>(lane)].array_bytes.fetch_add(bytes);
     budget_->Change(before / int64_t{kUnitBytes}, (before + bytes) / int64_t{kUnitBytes});
@@ -357,7 +396,11 @@ class AdmissionControl {
   std::atomic<State> state_{State::kRemoved};
   std::atomic<uint8_t> draining_{0};  // A combination of kDrainingHere and kDrainingThere.
   std::atomic<bool> seems_idle_{false};
+  std::atomic<bool> takes_bundles_{false};
   std::atomic<uint32_t> removals_{0};
+  std::atomic<uint32_t> losses_{0};
+  std::atomic<uint64_t> unconfirmed_max_{0};
+  const std::shared_ptr<void> unconfirmed_share_ = std::make_shared<char>();
   std::atomic<MessageLimits> peer_limits_{MessageLimits()};
   std::atomic<MessageLimits> link_limits_{MessageLimits()};
   std::array<Queue, kLaneCount> queues_;

@@ -27,6 +27,9 @@ struct InFlightMessages {
   CallRole role = CallRole::kNone;
   Tally tally;
   uint64_t entries = 0;
+  // The bundle that has these messages, or nullptr. Only its records know their groups, so it is
+  // kept until the messages are acknowledged or lost.
+  QueuedMessage* bundle = nullptr;
 };
 
 // Contains what was sent in one lane and is not acknowledged.
@@ -47,6 +50,15 @@ class InFlightLane {
     }
     open_.tally.Add(payload_bytes);
     open_.entries += entries;
+  }
+  // Adds a bundle that ends in the next frame. Whoever takes its messages must release it.
+  void AddBundle(QueuedMessage* bundle) {
+    EndRun();
+    MessagePool::Pin(bundle);
+    open_.type = kBundleType;
+    open_.tally = TallyOf(*bundle);
+    open_.entries = TotalsOf(bundle->view).entries;
+    open_.bundle = bundle;
   }
   // Adds a frame. All messages since the last frame end in it, or none if it contains a fragment.
   void AddFrame(uint32_t sequence, uint32_t frame_bytes) {

@@ -70,6 +70,7 @@ void SendStream::BeginEpoch(uint32_t number, Session* link, uint32_t sent,
   current_.link = link;
   current_.sent = current_.acked = sent;
   for (FrameWriter& writer : writers_) writer.encoder().Reset(decoder);
+  for (BundledLogs& logs : bundled_) logs.EndEpoch();
 }
 
 void SendStream::Open(uint32_t number, Session* link, uint32_t sent,

@@ -18,6 +18,7 @@
 #include "transport/lane.h"
 #include "transport/memory/message_pool.h"
 #include "transport/ownership.h"
+#include "transport/stream/bundled_logs.h"
 #include "transport/stream/frame_writer.h"
 #include "transport/stream/in_flight_lane.h"
 #include "transport/stream/transitions.h"
@@ -135,10 +136,11 @@ class SendStream {
     current_.in_flight[static_cast<int>(lane)].AddFrame(sequence, frame_bytes);
   }
   // Records that a queued message is in flight. Its last frame must be completed next.
-  void AddMessage(const QueuedMessage& message) {
-    in_flight_lane(message.lane)
-        ->AddMessage(message.group, message.view.type, message.role, message.payload_bytes,
-                     message.view.entries.size());
+  void AddMessage(QueuedMessage* message) {
+    InFlightLane* const lane = in_flight_lane(message->lane);
+    if (IsBundle(*message)) return lane->AddBundle(message);
+    lane->AddMessage(message->group, message->view.type, message->role, message->payload_bytes,
+                     message->view.entries.size());
   }
   // Encodes a queued message into the fragments of its lane, which must have ended.
   void BeginFragments(const QueuedMessage& message) {
@@ -149,6 +151,9 @@ class SendStream {
   }
   // Returns the messages of the current epoch in `lane`, to which the caller adds.
   InFlightLane* in_flight_lane(Lane lane) { return &current_.in_flight[static_cast<int>(lane)]; }
+
+  BundledLogs& bundled(Lane lane) { return bundled_[static_cast<int>(lane)]; }
+  const BundledLogs& bundled(Lane lane) const { return bundled_[static_cast<int>(lane)]; }
 
   // Handles a FENCE: the peer has consumed `epoch` up to `sequence`, and all epochs before it.
   // Calls `take` for each message that this acknowledges. Returns false if that cannot be true.
@@ -220,6 +225,7 @@ class SendStream {
   Epoch previous_;
   std::array<FrameWriter, kLaneCount> writers_;  // By lane.
   std::array<Fragments, kLaneCount> fragments_;  // By lane.
+  std::array<BundledLogs, kLaneCount> bundled_;  // By lane.
 };
 
 // The state of the receiving direction. See "Epochs" in docs/reference/wire_format.md.

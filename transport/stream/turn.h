@@ -44,6 +44,11 @@ enum class PlantedBug : uint8_t {
   // The simulation in tests/transport/transfers finds the following bugs.
   kTransferOffsetIgnored,  // Content is written wherever the receiver is.
   kTransferForgotten,      // The receiver keeps the transfers of callers that have gone.
+  // The simulation of RaftGroups finds the following bugs.
+  kBundleOvertakes,        // A bundle passes earlier messages that wait for their group's turn.
+  kBundleLossMisreported,  // The messages of a lost bundle are reported for the group 0.
+  kBundleStaysOpen,        // A single message passes the records of the bundle that is written.
+  kMoveLeavesRecords,      // MoveGroup does not pass on the records that wait for a group.
 };
 
 // True if this build contains the bugs.

@@ -29,6 +29,21 @@ void CopyEntry(const EntryView& view, Entry* entry) {
   SetBytes<field::data>(entry, view.data);
 }
 
+// Copies the fields of `view` except for its entries and its snapshot.
+template <typename Message>
+void CopyHead(const MessageView& view, Message* message) {
+  SetNumber<TypeField<Message>>(message, static_cast<uint64_t>(view.type));
+  SetNumber<field::to>(message, view.to);
+  SetNumber<field::from>(message, view.from);
+  SetNumber<field::term>(message, view.term);
+  SetNumber<LogTermField<Message>>(message, view.log_term);
+  SetNumber<field::index>(message, view.index);
+  SetNumber<field::commit>(message, view.commit);
+  SetNumber<field::reject>(message, view.reject);
+  SetNumber<RejectHintField<Message>>(message, view.reject_hint);
+  if (!view.context.empty()) SetBytes<field::context>(message, view.context);
+}
+
 // Only default functions accept this argument, which shows whether a derived struct inherits them.
 struct IsCommon {};
 
@@ -68,16 +83,7 @@ struct CommonFields {
   // Returns a copy of `view` without its snapshot.
   static Message CopyOf(const MessageView& view) {
     Message message{};
-    SetNumber<TypeField<Message>>(&message, static_cast<uint64_t>(view.type));
-    SetNumber<field::to>(&message, view.to);
-    SetNumber<field::from>(&message, view.from);
-    SetNumber<field::term>(&message, view.term);
-    SetNumber<LogTermField<Message>>(&message, view.log_term);
-    SetNumber<field::index>(&message, view.index);
-    SetNumber<field::commit>(&message, view.commit);
-    SetNumber<field::reject>(&message, view.reject);
-    SetNumber<RejectHintField<Message>>(&message, view.reject_hint);
-    if (!view.context.empty()) SetBytes<field::context>(&message, view.context);
+    raft_network_internal::CopyHead(view, &message);
     if constexpr (kIsProtobuf<Message>) {
       message.mutable_entries()->Reserve(static_cast<int>(view.entries.size()));
       for (const EntryView& each : view.entries) {

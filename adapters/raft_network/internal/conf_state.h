@@ -18,6 +18,7 @@ struct Configuration {
   std::vector<NodeId> learners;
   std::vector<NodeId> voters_outgoing;
   std::vector<NodeId> learners_next;
+  bool is_whole = true;  // False if the state can have further lists.
 };
 
 template <typename T>
@@ -64,6 +65,16 @@ bool HasOtherFields(const ConfState& state) {
     RequireKnownLists(state);
     return false;
   }
+}
+
+// Returns the argument of SetMembers in the form that the library takes.
+template <typename ConfState>
+Configuration CheckedConfigurationOf(const ConfState& state) {
+  static_assert(kIsConfState<ConfState>,
+                "SetMembers takes the Raft's ConfState, which has `voters` or `nodes`");
+  Configuration lists = ConfigurationOf(state);
+  lists.is_whole = !HasOtherFields(state);
+  return lists;
 }
 
 }  // namespace hawser::raft_network_internal

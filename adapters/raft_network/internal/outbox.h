@@ -1,10 +1,11 @@
 #ifndef HAWSER_ADAPTERS_RAFT_NETWORK_INTERNAL_OUTBOX_H_
 #define HAWSER_ADAPTERS_RAFT_NETWORK_INTERNAL_OUTBOX_H_
 
-// Takes each message of a Ready to its destination: a peer, the storage, or the replica itself.
+// Converts the messages of a Ready to views, and passes these to the library.
 
+#include <array>
 #include <cstddef>
-#include <functional>
+#include <cstdint>
 #include <iterator>
 #include <memory>
 #include <type_traits>
@@ -12,79 +13,65 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "absl/strings/str_cat.h"
 #include "adapters/raft_network/internal/conversion.h"
-#include "adapters/raft_network/internal/inbox.h"
-#include "adapters/raft_network/internal/receiver.h"
-#include "adapters/raft_network/internal/replica.h"
-#include "adapters/raft_network/internal/sender.h"
-#include "adapters/raft_network/internal/snapshots.h"
-#include "adapters/raft_network/internal/warnings.h"
+#include "adapters/raft_network/internal/converted_raft.h"
+#include "adapters/raft_network/internal/further_wire.h"
+#include "adapters/raft_network/internal/group_node.h"
 #include "codec/message_view.h"
-#include "transport/transport.h"
 
 namespace hawser::raft_network_internal {
 
-// Each call of Send has one instance, on any thread. Finish must be its last call.
+// Each call of Send or SendBatch has one instance, on any thread.
 template <typename Message, typename Fields>
 class Outbox {
  public:
-  // The parts of the network.
-  struct Parts {
-    Transport* transport;
-    Inboxes<Message>* inboxes;
-    Receiver<Message, Fields>* receiver;
-    SentSnapshots<Message, Fields>* snapshots;
-    Warnings* warnings;
-  };
-
-  explicit Outbox(const Parts& parts) : parts_(parts), sender_(std::move(IdleSender())) {
-    if (sender_ == nullptr) sender_ = std::make_unique<Sender>();
-    sender_->Begin(parts.transport, parts.warnings);
-  }
-
-  // Takes a message, or a container of messages or of pointers to them. They must stay valid until
-  // Finish. Moves from a message or a vector that is an rvalue.
+  // Takes a message, or a container of messages or of pointers to them. Moves from a message or a
+  // vector that is an rvalue.
   template <typename Messages>
-  void Add(GroupId group, Messages&& messages) {
-    if (last_ == nullptr || last_->group() != group) last_ = parts_.inboxes->Find(group);
-    const Shared& replica = last_;
-    if (replica == nullptr) {
-      return parts_.warnings->Repeat(
-          "no group", absl::StrCat("messages of group ", group,
-                                   " are not sent, because this node has no replica of it"));
-    }
-    if constexpr (kIsMessage<std::decay_t<Messages>>) {
-      AddOne(replica, std::forward<Messages>(messages));
-    } else if constexpr (std::is_same_v<Messages, std::vector<Message>>) {
-      for (Message& each : messages) AddOne(replica, std::move(each));
-    } else {
-      AddAll(replica, std::begin(messages), std::end(messages));
-    }
+  static void Send(Groups* groups, GroupId group, Messages&& messages) {
+    Outbox outbox(groups, /*has_several_groups=*/false);
+    outbox.views_.Begin({&group, 1});
+    outbox.Add(0, std::forward<Messages>(messages));
   }
 
-  void Finish() {
-    for (const auto& [group, to] : sender_->Finish()) {
-      if (const Shared replica = parts_.inboxes->Find(group)) {
-        parts_.receiver->ReportUnreachable(replica.get(), to);
+  // Like Send for each pair of a group and its messages.
+  template <typename Readies>
+  static void SendBatch(Groups* groups, Readies&& readies) {
+    using std::begin;
+    using std::end;
+    auto each = begin(readies);
+    auto ahead = each;
+    Outbox outbox(groups, /*has_several_groups=*/ahead != end(readies) && ++ahead != end(readies));
+    for (ahead = each; each != end(readies);) {
+      std::array<GroupId, ViewOutbox::kGroupsMax> ids;
+      size_t count = 0;
+      for (; count < ids.size() && ahead != end(readies); ++ahead) {
+        const auto& [group, messages] = *ahead;
+        ids[count++] = group;
+      }
+      outbox.views_.Begin({ids.data(), count});
+      for (size_t position = 0; position < count; ++position, ++each) {
+        auto& [group, messages] = *each;
+        if constexpr (std::is_lvalue_reference_v<Readies>) {
+          outbox.Add(position, messages);
+        } else {
+          outbox.Add(position, std::move(messages));
+        }
       }
     }
-    IdleSender() = std::move(sender_);
   }
 
  private:
-  using Shared = std::shared_ptr<Replica<Message>>;
+  using Raft = ConvertedRaft<Message, Fields>;
 
   template <typename T>
   static constexpr bool kIsMessage = std::is_same_v<Message, T> || std::is_base_of_v<Message, T>;
   // Copying this many bytes can take a millisecond, in which the Raft sends no heartbeat.
   static constexpr size_t kLentBytesMin = 2 << 20;
 
-  // Keeps the memory of a sender for the thread's next call.
-  static std::unique_ptr<Sender>& IdleSender() {
-    thread_local std::unique_ptr<Sender> sender;
-    return sender;
-  }
+  Outbox(Groups* groups, bool has_several_groups) : views_(groups, has_several_groups) {}
+
+  const Raft& raft() const { return static_cast<const Raft&>(*replica_.raft); }
 
   // Returns a message that stays valid after the call of Send.
   template <typename Reference>
@@ -93,62 +80,85 @@ class Outbox {
     return Message(static_cast<Source>(message));
   }
 
+  template <typename Messages>
+  void Add(size_t position, Messages&& messages) {
+    replica_ = views_.Select(position);
+    if (replica_.raft == nullptr) return;
+    if constexpr (kIsMessage<std::decay_t<Messages>>) {
+      AddOne(std::forward<Messages>(messages));
+    } else if constexpr (std::is_same_v<Messages, std::vector<Message>>) {
+      for (Message& each : messages) AddOne(std::move(each));
+    } else {
+      AddAll(std::begin(messages), std::end(messages));
+    }
+  }
+
   template <typename Iterator>
-  void AddAll(const Shared& replica, Iterator each, Iterator end) {
+  void AddAll(Iterator each, Iterator end) {
     for (; each != end; ++each) {
       if constexpr (kIsMessage<std::decay_t<decltype(*each)>>) {
         static_assert(std::is_reference_v<decltype(*each)>, "the container must hold its messages");
-        AddOne(replica, *each);
+        AddOne(*each);
       } else {
-        AddOne(replica, **each);
+        AddOne(**each);
       }
     }
   }
 
   // Moves from `message` only if it is an rvalue, and is large or stays in this process.
   template <typename Reference>
-  void AddOne(const Shared& replica, Reference&& message) {
-    ViewStorage* const storage = sender_->NewStorage();
+  void AddOne(Reference&& message) {
+    ViewStorage* const storage = views_.storage();
+    storage->entries.clear();
     MessageView view = Fields::ViewOf(message, &storage->entries);
     const bool is_for_storage =
         view.type == MessageType::kStorageAppend || view.type == MessageType::kStorageApply;
-    if (is_for_storage && replica->raft().store) {
-      return replica->raft().store(Keep(std::forward<Reference>(message)));
+    if (is_for_storage && raft().store()) {
+      return raft().store()(Keep(std::forward<Reference>(message)));
     }
-    if (view.to == replica->id()) {
-      return parts_.receiver->PutOwn(replica.get(), view, Keep(std::forward<Reference>(message)));
-    }
-    if (view.type == MessageType::kSnap) {
-      return parts_.snapshots->Send(parts_.transport, replica,
-                                    Keep(std::forward<Reference>(message)));
-    }
-    if (is_for_storage) {
-      return sender_->Refuse(replica->group(), view, "the Raft lacks the function `store`");
-    }
-    const NodeId node = replica->NodeOfReplica(view.to);
+    if (view.to == replica_.id) return AddOwn(view, Keep(std::forward<Reference>(message)));
+    if (view.type == MessageType::kSnap) return AddSnapshot(Keep(std::forward<Reference>(message)));
+    if (is_for_storage) return views_.Refuse(view, "the Raft lacks the function `store`");
     if constexpr (std::is_same_v<Reference, Message> && kOwnsEntries<Message, Fields>) {
       if (view.context.empty() && EntryBytes(view) >= kLentBytesMin) {
-        return Lend(node, replica->group(), std::forward<Reference>(message));
+        return Lend(std::forward<Reference>(message));
       }
     }
     const absl::Status status = Conversion<Message, Fields>::AddFurther(message, storage, &view);
-    if (!status.ok()) return sender_->Refuse(replica->group(), view, status.message());
-    sender_->Add(node, replica->group(), view);
+    status.ok() ? views_.Add(view) : views_.Refuse(view, status.message());
   }
 
-  void Lend(NodeId node, GroupId group, Message message) {
+  void AddOwn(const MessageView& view, Message message) {
+    views_.AddOwn(view, [step = &raft().step(), message = std::move(message)]() mutable {
+      (*step)(std::move(message));
+    });
+  }
+
+  void AddSnapshot(Message message) {
+    const auto held = std::make_shared<Message>(std::move(message));
+    OutgoingSnapshot snapshot;
+    snapshot.view = Fields::ViewOf(*held, &snapshot.storage.entries);
+    snapshot.files = raft().find_snapshot() ? raft().find_snapshot()(*held) : SnapshotFiles();
+    const absl::Status status = Conversion<Message, Fields>::AddFurtherOfSnapshot(
+        held.get(), &snapshot.storage, &snapshot.view);
+    if (snapshot.files.ok() && !status.ok()) snapshot.files = status;
+    snapshot.metadata = Fields::SnapshotMetadata(*held);
+    snapshot.data = Fields::SnapshotData(*held);
+    snapshot.message = held;
+    views_.AddSnapshot(&snapshot);
+  }
+
+  void Lend(Message message) {
     using Lent = std::pair<Message, ViewStorage>;
     const auto lent = std::make_shared<Lent>(std::move(message), ViewStorage());
     MessageView view = Fields::ViewOf(lent->first, &lent->second.entries);
     const absl::Status status =
         Conversion<Message, Fields>::AddFurther(lent->first, &lent->second, &view);
-    if (!status.ok()) return sender_->Refuse(group, view, status.message());
-    sender_->Lend(node, group, view, lent);
+    status.ok() ? views_.Lend(view, lent) : views_.Refuse(view, status.message());
   }
 
-  const Parts parts_;
-  std::unique_ptr<Sender> sender_;
-  Shared last_;  // The replica of the last call of Add, or null.
+  ViewOutbox views_;
+  ViewOutbox::Selected replica_;
 };
 
 }  // namespace hawser::raft_network_internal

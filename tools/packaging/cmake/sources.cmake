@@ -16,7 +16,7 @@ function(hawser_glob variable)
   set(${variable} ${files} PARENT_SCOPE)
 endfunction()
 
-hawser_glob(hawser_sources base/*.cc codec/*.cc transport/*.cc)
+hawser_glob(hawser_sources adapters/raft_network/*.cc base/*.cc codec/*.cc transport/*.cc)
 set(hawser_raftpb_sources codec/raftpb_convert.cc transport/raftpb_transport.cc)
 # The first file sets options for sanitizers, which are for tests. The second one is for tools.
 list(REMOVE_ITEM hawser_sources base/sanitizer_defaults.cc codec/msgapp_v2.cc

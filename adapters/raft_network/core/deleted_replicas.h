@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_RAFT_NETWORK_INTERNAL_DELETED_REPLICAS_H_
-#define HAWSER_ADAPTERS_RAFT_NETWORK_INTERNAL_DELETED_REPLICAS_H_
+#ifndef HAWSER_ADAPTERS_RAFT_NETWORK_CORE_DELETED_REPLICAS_H_
+#define HAWSER_ADAPTERS_RAFT_NETWORK_CORE_DELETED_REPLICAS_H_
 
 // Remembers the replicas that the application has deleted lately.
 
@@ -17,7 +17,7 @@ namespace hawser::raft_network_internal {
 // A deleted replica has confirmed nothing to a leader that was elected without it. Such a leader
 // still lists it if the other nodes delete the group later, or apply the removal later.
 //
-// Each RaftGroups owns one. Thread-safe.
+// Each Deliverer owns one. Thread-safe.
 class DeletedReplicas {
  public:
   static constexpr size_t kReplicasMax = 65536;
@@ -47,4 +47,4 @@ class DeletedReplicas {
 
 }  // namespace hawser::raft_network_internal
 
-#endif  // HAWSER_ADAPTERS_RAFT_NETWORK_INTERNAL_DELETED_REPLICAS_H_
+#endif  // HAWSER_ADAPTERS_RAFT_NETWORK_CORE_DELETED_REPLICAS_H_

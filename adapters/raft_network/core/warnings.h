@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_RAFT_NETWORK_INTERNAL_WARNINGS_H_
-#define HAWSER_ADAPTERS_RAFT_NETWORK_INTERNAL_WARNINGS_H_
+#ifndef HAWSER_ADAPTERS_RAFT_NETWORK_CORE_WARNINGS_H_
+#define HAWSER_ADAPTERS_RAFT_NETWORK_CORE_WARNINGS_H_
 
 // Writes the log lines of a RaftNetwork.
 
@@ -20,7 +20,7 @@ inline std::string MemberName(GroupId group, uint64_t replica) {
   return absl::StrCat("member ", replica, group == 0 ? "" : absl::StrCat(" of group ", group));
 }
 
-// Each RaftGroups owns one. Thread-safe.
+// Each Context has one. Thread-safe.
 class Warnings {
  public:
   // `options` must outlive this object.
@@ -43,6 +43,11 @@ class Warnings {
     if (LogThis(count)) Write(absl::StrCat(text, " (", count, " so far)"));
   }
 
+  void OfMemory(GroupId group, uint64_t sender) {
+    Repeat("memory", absl::StrCat("a message of ", MemberName(group, sender),
+                                  " is dropped, because there is no memory"));
+  }
+
  private:
   const Options* const options_;
   std::mutex mutex_;
@@ -51,4 +56,4 @@ class Warnings {
 
 }  // namespace hawser::raft_network_internal
 
-#endif  // HAWSER_ADAPTERS_RAFT_NETWORK_INTERNAL_WARNINGS_H_
+#endif  // HAWSER_ADAPTERS_RAFT_NETWORK_CORE_WARNINGS_H_

@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_RAFT_NETWORK_INTERNAL_NODES_H_
-#define HAWSER_ADAPTERS_RAFT_NETWORK_INTERNAL_NODES_H_
+#ifndef HAWSER_ADAPTERS_RAFT_NETWORK_CORE_NODES_H_
+#define HAWSER_ADAPTERS_RAFT_NETWORK_CORE_NODES_H_
 
 // The ids of nodes, as a set that several threads use.
 
@@ -35,4 +35,4 @@ class NodeSet {
 
 }  // namespace hawser::raft_network_internal
 
-#endif  // HAWSER_ADAPTERS_RAFT_NETWORK_INTERNAL_NODES_H_
+#endif  // HAWSER_ADAPTERS_RAFT_NETWORK_CORE_NODES_H_

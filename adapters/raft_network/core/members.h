@@ -1,5 +1,5 @@
-#ifndef HAWSER_ADAPTERS_RAFT_NETWORK_INTERNAL_MEMBERS_H_
-#define HAWSER_ADAPTERS_RAFT_NETWORK_INTERNAL_MEMBERS_H_
+#ifndef HAWSER_ADAPTERS_RAFT_NETWORK_CORE_MEMBERS_H_
+#define HAWSER_ADAPTERS_RAFT_NETWORK_CORE_MEMBERS_H_
 
 // Follows the Raft's ConfState, and decides which members were removed.
 //
@@ -75,15 +75,14 @@ class Membership {
 
   // Takes the state at `index`, unless an earlier call had a higher index. A state that is not
   // whole has lists that Hawser cannot read, and so proves the absence of nobody.
-  std::optional<MemberChange> Update(const Configuration& lists, uint64_t index, bool is_whole) {
+  std::optional<MemberChange> Update(const Configuration& lists, uint64_t index) {
     if (index < index_) return std::nullopt;
     const uint64_t index_before = std::exchange(index_, index);
     lists_ = lists;
-    is_whole_ = is_whole;
     const std::set<uint64_t> ids = IdsOf(lists);
     if (ids.count(self_) != 0) listed_index_ = index;
     MemberChange change;
-    if (!is_whole) return change;
+    if (!lists.is_whole) return change;
     const std::set<uint64_t> before = std::exchange(whole_ids_, ids);
     // etcd-raft's Bootstrap writes an entry for each first member, and applies them one by one.
     // Only a joint change can take several members away.
@@ -103,7 +102,7 @@ class Membership {
   uint64_t index() const { return index_; }
 
   // Returns true if the latest state is whole and has members.
-  bool IsKnown() const { return is_whole_ && !whole_ids_.empty(); }
+  bool IsKnown() const { return lists_.is_whole && !whole_ids_.empty(); }
 
   // Returns true if the latest state is known and lacks `id`, which a later one can still add.
   bool Lacks(uint64_t id) const { return IsKnown() && whole_ids_.count(id) == 0; }
@@ -119,7 +118,6 @@ class Membership {
   const uint64_t self_;
   Configuration lists_;
   uint64_t index_ = 0;
-  bool is_whole_ = true;
   std::set<uint64_t> whole_ids_;  // Those of the latest state that was whole.
   std::set<uint64_t> departed_;   // Can contain `self_`.
   uint64_t listed_index_ = 0;     // That of the latest state that has listed `self_`.
@@ -127,4 +125,4 @@ class Membership {
 
 }  // namespace hawser::raft_network_internal
 
-#endif  // HAWSER_ADAPTERS_RAFT_NETWORK_INTERNAL_MEMBERS_H_
+#endif  // HAWSER_ADAPTERS_RAFT_NETWORK_CORE_MEMBERS_H_

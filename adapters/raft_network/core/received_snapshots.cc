@@ -1,0 +1,158 @@
+#include "adapters/raft_network/core/received_snapshots.h"
+
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "adapters/raft_network/core/fast_elections.h"
+#include "adapters/raft_network/core/snapshot_content.h"
+#include "adapters/raft_network/internal/further_wire.h"
+#include "base/mutex.h"
+#include "transport/content_io.h"
+
+namespace hawser::raft_network_internal {
+
+struct IncomingSnapshot {
+  NodeId from = 0;
+  MessageView numbers;  // A result of NumbersOf.
+  std::string metadata;
+  std::unique_ptr<PortedSnapshot> message;
+};
+
+// Fails the transfer, and so removes the files, unless the Raft has got them.
+struct CompleteSnapshot {
+  CompleteSnapshot(std::shared_ptr<IncomingSnapshot> whole, std::string files,
+                   ContentWriter::Done on_end)
+      : snapshot(std::move(whole)), path(std::move(files)), done(std::move(on_end)) {}
+  ~CompleteSnapshot() {
+    if (done) std::move(done)(absl::AbortedError("the receiver no longer needs the snapshot"));
+  }
+
+  std::shared_ptr<IncomingSnapshot> snapshot;
+  std::string path;
+  ContentWriter::Done done;
+};
+
+// The thread that stores files can outlive the network.
+struct ReceivedSnapshots::Gate {
+  explicit Gate(ReceivedSnapshots* open_for) : owner(open_for) {}
+
+  Mutex mu;
+  ReceivedSnapshots* owner ABSL_GUARDED_BY(mu);
+};
+
+ReceivedSnapshots::ReceivedSnapshots(Context* context, Inboxes* inboxes)
+    : context_(context),
+      inboxes_(inboxes),
+      gate_(std::make_shared<Gate>(this)),
+      installed_(inboxes->threads()) {}
+
+void ReceivedSnapshots::Close() {
+  MutexLock lock(&gate_->mu);
+  gate_->owner = nullptr;
+}
+
+std::unique_ptr<ContentWriter> ReceivedSnapshots::OnSnapshot(NodeId from, GroupId group,
+                                                             const MessageView& view) {
+  const SharedReplica replica = inboxes_->Find(group);
+  if (replica == nullptr || !replica->Accepts(view.to)) return nullptr;
+  auto writer = Receive(replica, from, view);
+  if (writer.ok()) return *std::move(writer);
+  context_->warnings.Repeat("refused snapshot",
+                            absl::StrCat("a snapshot of ", MemberName(group, view.from),
+                                         " is refused: ", writer.status().message()));
+  return std::make_unique<RefusingWriter>(writer.status());
+}
+
+absl::StatusOr<std::unique_ptr<ContentWriter>> ReceivedSnapshots::Receive(
+    const SharedReplica& replica, NodeId from, MessageView view) {
+  std::optional<SnapshotHead> head = TakeHead(&view);
+  std::unique_ptr<PortedSnapshot> message =
+      head.has_value() ? replica->raft()->BeginSnapshot(view) : nullptr;
+  if (!head.has_value() || message == nullptr) {
+    return absl::InvalidArgumentError("the snapshot has a field that the receiver cannot read");
+  }
+  const std::string& directory = replica->callbacks().snapshot_directory;
+  if (head->files != SnapshotHead::Files::kNone && directory.empty()) {
+    return absl::FailedPreconditionError(
+        "the snapshot has files, but the receiver has no snapshot_directory");
+  }
+  const auto snapshot = std::make_shared<IncomingSnapshot>(
+      IncomingSnapshot{from, NumbersOf(view), std::move(head->metadata), std::move(message)});
+  replica->incoming_snapshot() = snapshot;
+  SnapshotWriter::Parts parts = {
+      {snapshot, snapshot->message.get()}, head->data_bytes, nullptr, nullptr, replica};
+  parts.finished = [gate = gate_, weak = std::weak_ptr(replica), snapshot](
+                       std::string path, ContentWriter::Done done) {
+    const auto complete =
+        std::make_shared<CompleteSnapshot>(snapshot, std::move(path), std::move(done));
+    MutexLock lock(&gate->mu);
+    if (gate->owner != nullptr) gate->owner->OnComplete(weak.lock(), complete);
+  };
+  if (head->files != SnapshotHead::Files::kNone) {
+    auto* const write =
+        head->files == SnapshotHead::Files::kFile ? &WriteNewFile : &WriteNewDirectory;
+    parts.files = write(directory, nullptr, std::exchange(parts.finished, nullptr));
+  }
+  return std::make_unique<SnapshotWriter>(std::move(parts));
+}
+
+// Takes the term of the new leader, because the Raft would ignore a snapshot of the former one.
+void ReceivedSnapshots::OnResumed(NodeId from, GroupId group, const MessageView& view) {
+  const SharedReplica replica = inboxes_->Find(group);
+  if (replica == nullptr || !replica->Accepts(view.to)) return;
+  const std::shared_ptr<IncomingSnapshot> snapshot = replica->incoming_snapshot().lock();
+  if (snapshot == nullptr || snapshot->numbers.to != view.to) return;
+  snapshot->from = from;
+  snapshot->numbers.from = view.from;
+  snapshot->numbers.term = view.term;
+  snapshot->message->SetSender(view.from, view.term);
+}
+
+void ReceivedSnapshots::OnComplete(const SharedReplica& shared,
+                                   const std::shared_ptr<CompleteSnapshot>& complete) {
+  Replica* const replica = shared.get();
+  if (replica == nullptr) return;
+  // Fails an older snapshot that has waited, outside of the lock.
+  replica->WithSnapshots(
+      [&](SnapshotState& state) { return std::exchange(state.complete, complete); });
+  inboxes_->Post(replica, [this, replica, weak = std::weak_ptr(complete)] {
+    const std::shared_ptr<CompleteSnapshot> waiting = weak.lock();
+    const bool is_latest = waiting != nullptr && replica->WithSnapshots([&](SnapshotState& state) {
+      if (state.complete != waiting) return false;
+      state.complete = nullptr;
+      return true;
+    });
+    if (is_latest) Step(replica, waiting.get());
+  });
+}
+
+void ReceivedSnapshots::Step(Replica* replica, CompleteSnapshot* complete) {
+  IncomingSnapshot& snapshot = *complete->snapshot;
+  ContentWriter::Done done = std::exchange(complete->done, nullptr);
+  if (!snapshot.message->Complete(snapshot.metadata)) {
+    return std::move(done)(absl::InvalidArgumentError(
+        "the metadata is malformed, or has fields that the receiver lacks"));
+  }
+  if (!replica->OnMessage(snapshot.from, snapshot.numbers)) {
+    return std::move(done)(absl::FailedPreconditionError("the sender has left the group"));
+  }
+  const int thread = replica->thread();
+  snapshot.message->Step(replica->raft(), std::move(complete->path), &done);
+  if (done) {
+    // The Raft installs the snapshot with its next Ready, and then calls Deliver again.
+    installed_[thread].push_back(std::move(done));
+    inboxes_->PostToThread(thread, nullptr);
+  }
+  AfterStep(*context_, thread, replica, snapshot.from, snapshot.numbers);
+}
+
+void ReceivedSnapshots::ConfirmInstalled(int thread) {
+  if (installed_.at(thread).empty()) return;
+  for (ContentWriter::Done& done : std::exchange(installed_[thread], {})) {
+    std::move(done)(absl::OkStatus());
+  }
+}
+
+}  // namespace hawser::raft_network_internal

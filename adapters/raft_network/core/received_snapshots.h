@@ -1,0 +1,55 @@
+#ifndef HAWSER_ADAPTERS_RAFT_NETWORK_CORE_RECEIVED_SNAPSHOTS_H_
+#define HAWSER_ADAPTERS_RAFT_NETWORK_CORE_RECEIVED_SNAPSHOTS_H_
+
+// Receives the snapshots of a node's replicas, and passes them to their Rafts.
+
+#include <memory>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "adapters/raft_network/core/context.h"
+#include "adapters/raft_network/core/inboxes.h"
+#include "adapters/raft_network/core/replica.h"
+#include "codec/message_view.h"
+#include "transport/content.h"
+
+namespace hawser::raft_network_internal {
+
+// Each Groups owns one. The event loop calls the methods unless a comment says otherwise.
+class ReceivedSnapshots {
+ public:
+  ReceivedSnapshots(Context* context, Inboxes* inboxes);
+  ~ReceivedSnapshots() { Close(); }
+  ReceivedSnapshots(const ReceivedSnapshots&) = delete;
+  ReceivedSnapshots& operator=(const ReceivedSnapshots&) = delete;
+
+  // Makes the snapshots fail that are completed from now on. Any thread can call it.
+  void Close();
+
+  // Implement RaftHandler::OnSnapshot and OnSnapshotResumed.
+  std::unique_ptr<ContentWriter> OnSnapshot(NodeId from, GroupId group, const MessageView& view);
+  void OnResumed(NodeId from, GroupId group, const MessageView& view);
+
+  // Confirms the snapshots that the last Deliver of `thread` has passed to `step`. Only `thread`
+  // may call this method.
+  void ConfirmInstalled(int thread);
+
+ private:
+  struct Gate;
+
+  // Returns a writer that passes the complete snapshot to the replica's thread.
+  absl::StatusOr<std::unique_ptr<ContentWriter>> Receive(const SharedReplica& replica, NodeId from,
+                                                         MessageView view);
+  void OnComplete(const SharedReplica& replica, const std::shared_ptr<CompleteSnapshot>& complete);
+  // Runs on the replica's thread.
+  void Step(Replica* replica, CompleteSnapshot* complete);
+
+  Context* const context_;
+  Inboxes* const inboxes_;
+  const std::shared_ptr<Gate> gate_;
+  std::vector<std::vector<ContentWriter::Done>> installed_;  // By thread.
+};
+
+}  // namespace hawser::raft_network_internal
+
+#endif  // HAWSER_ADAPTERS_RAFT_NETWORK_CORE_RECEIVED_SNAPSHOTS_H_

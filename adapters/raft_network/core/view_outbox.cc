@@ -1,0 +1,57 @@
+// Implements ViewOutbox with the Sender of the calling thread.
+
+#include <memory>
+#include <utility>
+
+#include "adapters/raft_network/core/groups.h"
+#include "adapters/raft_network/core/sender.h"
+#include "adapters/raft_network/internal/group_node.h"
+
+namespace hawser::raft_network_internal {
+namespace {
+
+// Keeps the memory of a sender for the thread's next call. A callback inside Send gets a new one.
+thread_local std::unique_ptr<Sender> idle_sender;
+
+Sender* TakeSender() { return idle_sender != nullptr ? idle_sender.release() : new Sender(); }
+
+}  // namespace
+
+ViewOutbox::ViewOutbox(Groups* groups, bool has_several_groups)
+    : sender_(TakeSender()), storage_(sender_->storage()) {
+  sender_->Open(&groups->context(), &groups->inboxes(), has_several_groups);
+}
+
+ViewOutbox::~ViewOutbox() {
+  sender_->Close();
+  idle_sender.reset(sender_);
+}
+
+void ViewOutbox::Begin(absl::Span<const GroupId> groups) {
+  sender_->Begin(groups);
+  storage_ = sender_->storage();
+}
+
+ViewOutbox::Selected ViewOutbox::Select(size_t position) { return sender_->Select(position); }
+
+void ViewOutbox::Add(const MessageView& view) {
+  sender_->Add(view);
+  storage_ = sender_->storage();
+}
+
+void ViewOutbox::Lend(const MessageView& view, std::shared_ptr<const void> owner) {
+  sender_->Lend(view, std::move(owner));
+  storage_ = sender_->storage();
+}
+
+void ViewOutbox::AddSnapshot(OutgoingSnapshot* snapshot) { sender_->AddSnapshot(snapshot); }
+
+void ViewOutbox::AddOwn(const MessageView& view, absl::AnyInvocable<void() &&> step) {
+  sender_->AddOwn(view, std::move(step));
+}
+
+void ViewOutbox::Refuse(const MessageView& view, absl::string_view reason) {
+  sender_->Refuse(view, reason);
+}
+
+}  // namespace hawser::raft_network_internal
