@@ -1,6 +1,6 @@
 //! Tests which differences between a value and its copy count as harmless.
 
-use super::variants::Numbered;
+use super::variants::{Letters, Numbered};
 use super::*;
 use serde::de::IgnoredAny;
 use std::hash::{BuildHasherDefault, DefaultHasher};
@@ -82,22 +82,10 @@ fn string_that_is_normalized_in_json_too_stops_no_value() {
 
 #[test]
 fn hash_table_with_a_fixed_hasher_in_a_string_stops_no_value() {
-    #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-    #[serde(into = "String", from = "String")]
-    struct Letters(HashSet<char, BuildHasherDefault<DefaultHasher>>);
-    impl From<Letters> for String {
-        fn from(letters: Letters) -> Self {
-            letters.0.iter().collect()
-        }
-    }
-    impl From<String> for Letters {
-        fn from(text: String) -> Self {
-            Letters(text.chars().collect())
-        }
-    }
+    type Set = HashSet<char, BuildHasherDefault<DefaultHasher>>;
     for last in 'a'..='z' {
-        let value = Tagged::Struct { value: Letters(('a'..=last).collect()) };
-        assert_eq!(decode::<Tagged<Letters>>(&encode(&value).unwrap()).unwrap(), value);
+        let value = Tagged::Struct { value: Letters::<Set>(('a'..=last).collect()) };
+        assert_eq!(decode::<Tagged<Letters<Set>>>(&encode(&value).unwrap()).unwrap(), value);
     }
 }
 

@@ -196,22 +196,27 @@ fn order_of_hash_tables_stops_no_value() {
     }
 }
 
+/// A set that is written as a string, in its own order.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(into = "String", from = "String")]
+#[serde(bound = "T: Clone + IntoIterator<Item = char> + FromIterator<char>")]
+pub(super) struct Letters<T>(pub(super) T);
+
+impl<T: IntoIterator<Item = char>> From<Letters<T>> for String {
+    fn from(letters: Letters<T>) -> Self {
+        letters.0.into_iter().collect()
+    }
+}
+
+impl<T: FromIterator<char>> From<String> for Letters<T> {
+    fn from(text: String) -> Self {
+        Letters(text.chars().collect())
+    }
+}
+
 #[test]
 fn hash_table_in_a_string_stops_no_value() {
-    #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-    #[serde(into = "String", from = "String")]
-    struct Letters(HashSet<char>);
-    impl From<Letters> for String {
-        fn from(letters: Letters) -> Self {
-            letters.0.iter().collect()
-        }
-    }
-    impl From<String> for Letters {
-        fn from(text: String) -> Self {
-            Letters(text.chars().collect())
-        }
-    }
-    let letters = || Letters(('a'..='z').collect());
+    let letters = || Letters::<HashSet<char>>(('a'..='z').collect());
     expect_plain(letters());
     expect_plain(Tagged::Struct { value: letters() });
 }
