@@ -201,7 +201,7 @@ struct Options {
   // uses less of it if the data would only wait in the network or for the handler.
   uint32_t receive_window_bytes = 16 * 1024 * 1024;
   // The maximum size of the received messages that the application keeps with leases, for each
-  // peer, including their arrays. If leases use more than half of it, received appends are copied
+  // peer, including their arrays. If leases use more than half of it, received messages are copied
   // to separate memory.
   uint64_t leased_bytes_max = 64 * 1024 * 1024;
   // The queueing delay that appends and bodies may cause before this node sends less of them at a

@@ -283,7 +283,7 @@ TEST(RaftGroupsTest, FloodForAThreadThatHangsLeavesMemoryForOtherThreadsAndGroup
   for (append.term = 1; append.term <= 10; ++append.term) a.network.Send(2, append);
   ASSERT_TRUE(a.AwaitAcknowledged(2, 432));
   b.network.Deliver(0);
-  EXPECT_LT(b.replicas[0].messages.size(), 60);
+  EXPECT_LT(b.replicas[0].messages.size() * 200000, options.memory_bytes_max / 3 + (2 << 20));
   EXPECT_EQ(b.replicas[0].messages.back().context, response.context);
   EXPECT_EQ(b.replicas[2].messages.size(), 11);
 }

@@ -39,6 +39,13 @@ def find(commit: str) -> Build | None:
     return Build(directory / "sources", directory)
 
 
+def has_raft_network(commit: str) -> bool:
+    """Returns whether the repository has a commit, and that has the member raft-network."""
+    found = subprocess.run(["git", "cat-file", "-e", f"{commit}:tests/situations/raft_network"],
+                           cwd=ROOT, capture_output=True, check=False)
+    return found.returncode == 0
+
+
 def describe_lack(commit: str) -> str:
     return f"the repository lacks the commit {commit}; a shallow clone needs git fetch --unshallow"
 

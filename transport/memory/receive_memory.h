@@ -72,7 +72,7 @@ class LeaseAccount final : public ReceiveAccount {
   void NoteArrays(uint64_t bytes) { late_arrays_ = AtLimit() ? late_arrays_ + bytes : 0; }
 
   uint64_t bytes() const { return bytes_.load(std::memory_order_relaxed); }
-  // Returns true if received appends should be copied to separate memory.
+  // Returns true if received messages should be copied to separate memory.
   bool OverHalf() const { return bytes() != 0 && IsLimit(2 * bytes() - 1); }
   // Returns true if no credit should be granted for appends and bulk messages.
   bool AtLimit() const { return IsLimit(bytes_.load()); }

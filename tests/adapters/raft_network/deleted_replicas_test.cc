@@ -1,4 +1,4 @@
-#include "adapters/raft_network/internal/deleted_replicas.h"
+#include "adapters/raft_network/core/deleted_replicas.h"
 
 #include <gtest/gtest.h>
 

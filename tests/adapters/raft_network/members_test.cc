@@ -1,4 +1,4 @@
-#include "adapters/raft_network/internal/members.h"
+#include "adapters/raft_network/core/members.h"
 
 #include <gtest/gtest.h>
 
@@ -19,8 +19,7 @@ Ids RemovedAt(NodeId self, const History& history) {
   Membership members(self);
   Ids removed;
   for (const auto& [index, lists] : history) {
-    const MemberChange change =
-        members.Update(lists, index, /*is_whole=*/true).value_or(MemberChange());
+    const MemberChange change = members.Update(lists, index).value_or(MemberChange());
     removed.insert(removed.end(), change.departed.begin(), change.departed.end());
   }
   return removed;
@@ -76,11 +75,11 @@ TEST(MembershipTest, ReplayFromTheFirstEntryRemovesNobody) {
 
 TEST(MembershipTest, StatesBeforeTheLatestOneAreIgnored) {
   Membership members(/*self=*/1);
-  ASSERT_TRUE(members.Update(Voters({1, 2, 3, 4, 5}), 9, true).has_value());
-  EXPECT_FALSE(members.Update(Voters({1, 2, 3, 4}), 8, true).has_value());
+  ASSERT_TRUE(members.Update(Voters({1, 2, 3, 4, 5}), 9).has_value());
+  EXPECT_FALSE(members.Update(Voters({1, 2, 3, 4}), 8).has_value());
   EXPECT_FALSE(members.Lacks(5));
-  EXPECT_EQ(members.Update(Voters({1, 2, 3, 4, 5}), 9, true).value().returned, Ids{});
-  EXPECT_EQ(members.Update(Voters({1, 2, 3, 5}), 10, true).value().departed, Ids{4});
+  EXPECT_EQ(members.Update(Voters({1, 2, 3, 4, 5}), 9).value().returned, Ids{});
+  EXPECT_EQ(members.Update(Voters({1, 2, 3, 5}), 10).value().departed, Ids{4});
 }
 
 TEST(MembershipTest, StateWithTheSameIndexRemovesNobody) {
@@ -89,10 +88,10 @@ TEST(MembershipTest, StateWithTheSameIndexRemovesNobody) {
 
 TEST(MembershipTest, OnlyAStateAfterOneThatHasListedTheReplicaProvesItsRemoval) {
   Membership members(/*self=*/3);
-  members.Update(Voters({1, 2, 3}), 0, true);
+  members.Update(Voters({1, 2, 3}), 0);
   EXPECT_FALSE(members.IsRemovedAt(100));
-  members.Update(Voters({1, 2, 3}), 20, true);
-  members.Update(Voters({1, 2}), 30, true);
+  members.Update(Voters({1, 2, 3}), 20);
+  members.Update(Voters({1, 2}), 30);
   EXPECT_FALSE(members.IsRemovedAt(20));
   EXPECT_TRUE(members.IsRemovedAt(21));
 }
@@ -100,9 +99,11 @@ TEST(MembershipTest, OnlyAStateAfterOneThatHasListedTheReplicaProvesItsRemoval) 
 TEST(MembershipTest, EmptyStateAndOneWithUnknownListsLackNobody) {
   Membership members(/*self=*/1);
   EXPECT_FALSE(members.Lacks(3));
-  members.Update(Voters({1, 2}), 5, true);
+  members.Update(Voters({1, 2}), 5);
   EXPECT_TRUE(members.Lacks(3));
-  members.Update(Voters({1, 2}), 6, /*is_whole=*/false);
+  Configuration partial = Voters({1, 2});
+  partial.is_whole = false;
+  members.Update(partial, 6);
   EXPECT_FALSE(members.Lacks(3));
 }
 

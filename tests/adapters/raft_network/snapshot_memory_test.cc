@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "adapters/raft_network/internal/snapshot_content.h"
+#include "adapters/raft_network/core/snapshot_content.h"
 #include "tests/support/imitated_container.h"
 
 namespace hawser::raft_network_internal {
@@ -16,14 +16,27 @@ namespace {
 
 constexpr size_t kMiB = size_t{1} << 20;
 
+class StringBuffer final : public SnapshotBuffer {
+ public:
+  char* data() override { return bytes_.data(); }
+  size_t size() const override { return bytes_.size(); }
+  size_t capacity() const override { return bytes_.capacity(); }
+  size_t max_size() const override { return bytes_.max_size(); }
+  void Reserve(size_t bytes) override { bytes_.reserve(bytes); }
+  void Append(absl::string_view bytes) override { bytes_.append(bytes.data(), bytes.size()); }
+
+ private:
+  std::string bytes_;
+};
+
 class SnapshotMemoryTest : public ::testing::Test {
  protected:
   std::unique_ptr<ContentWriter> WriterOf(uint64_t bytes) {
-    SnapshotWriter<std::string>::Parts parts;
-    parts.data = std::make_shared<std::string>();
+    SnapshotWriter::Parts parts;
+    parts.data = std::make_shared<StringBuffer>();
     parts.data_bytes = bytes;
     parts.replica = replica_;
-    return std::make_unique<SnapshotWriter<std::string>>(std::move(parts));
+    return std::make_unique<SnapshotWriter>(std::move(parts));
   }
   absl::Status WriteSegment(ContentWriter* writer) {
     absl::Status result = absl::UnknownError("no result");

@@ -5,6 +5,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "base/check.h"
 #include "tests/integration/etcd_raft/commands.h"
 #include "tests/integration/etcd_raft/conf_changes.h"
 
@@ -95,6 +96,7 @@ void Replica::Install(const raftpb::SnapshotMetadata& metadata) {
   std::move(arrived.done)(absl::OkStatus());
   SetMembers(metadata.conf_state(), metadata.index());
   applied_index_ = metadata.index();
+  HAWSER_CHECK(state_->applied_index() == applied_index_);
   home_.observer->OnState(name_, *state_);
   home_.observer->AfterInstallation(name_);
 }

@@ -102,7 +102,7 @@ class RocksDbRecipeTest : public RocksDbFixture,
   }
 };
 
-// If replica 4 sent its database, replica 5 would apply the later writes twice.
+// If replica 4 sent its database, replica 5 would install a later state than the snapshot names.
 TEST_P(RocksDbRecipeTest, ReplicaSendsTheSnapshotThatItHasInstalled) {
   Begin({1, 2, 3, 4, 5});
   for (const NodeId node : {4, 5}) StopAndDropMessages(node);
@@ -227,6 +227,17 @@ TEST_F(RocksDbCheckpointTest, OpenedCheckpointIsRefusedWithTheRemedy) {
   EXPECT_FALSE(At(1, kShard).snapshot_results().front());
   EXPECT_GE(LogLinesWith("send a checkpoint"), 1);
   EXPECT_EQ(history_.Of(kShard).installations, 0);
+}
+
+TEST_F(RocksDbCheckpointTest, FollowerGetsAWholeCheckpointIfTheLeaderChangesDuringTheTransfer) {
+  options_.content_bytes_per_s_max = 2 << 20;
+  Begin(/*table_bytes=*/3 << 20);
+  Start({3});
+  ASSERT_TRUE(RunUntil([&] { return !nodes_.at(3)->transport()->Describe().transfers.empty(); }));
+  Lead(kShard, 2);
+  Write(kShard, Append('a', "in the next term"));
+  ExpectEqualStates(kShard);
+  EXPECT_GE(history_.Of(kShard).installations, 1);
 }
 
 TEST_F(RocksDbCheckpointTest, TransferSurvivesACompactionAndALaterSnapshot) {

@@ -216,7 +216,7 @@ def plan_of(raft: Raft, seed: int) -> Plan:
     plan.fast_election = rng.choice(raft.fast_election)
     plan.election_ms = rng.choice(raft.election_ms)
     plan.tls = seed % 4 < 2
-    plan.earlier_member = seed % 5 == 0 and not raft.has_shards
+    plan.earlier_member = seed % 5 == 0 or (seed % 5 == 2 and raft.has_shards)
     plan.one_group = seed % 5 == 0 and raft.has_shards
     plan.self_check = rng.random() < 0.5
     plan.lease = raft.lease is not None

@@ -16,8 +16,9 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "adapters/raft_network/raft_groups.h"
+#include "adapters/raft_network/core/snapshot_content.h"
 #include "codec/raftpb_wire.h"
+#include "tests/adapters/raft_network/lone_groups.h"
 #include "tests/support/program_seed.h"
 #include "tests/transport/transfers/one_table.h"
 
@@ -55,7 +56,8 @@ struct Message {
     Metadata metadata;
   } snapshot;
 };
-using Fields = internal::DefaultFields<Message>;
+using Follower = internal::LoneGroups<Message>;
+using Fields = Follower::Fields;
 
 // The response to one call.
 struct Response : CallResponder::Sink {
@@ -124,19 +126,6 @@ class SnapshotSearchTest : public OneTableTest {
     std::shared_ptr<int> count_;
   };
 
-  struct Follower {
-    explicit Follower(const Options* options) : warnings(options), options(options) {}
-
-    internal::Inboxes<Message> inboxes{1, nullptr, false};
-    internal::RemovalNotices<Message> notices{&inboxes};
-    internal::Warnings warnings;
-    const Options* options;
-    const std::unique_ptr<Transport> no_transport;
-    const internal::NodeOf no_node_of;
-    internal::Receiver<Message, Fields> receiver{
-        {options, &no_transport, &inboxes, &notices, &warnings}, 1, nullptr};
-  };
-
   size_t Below(size_t limit) { return random_() % limit; }
 
   void Begin() {
@@ -145,16 +134,14 @@ class SnapshotSearchTest : public OneTableTest {
     installing_.clear();
     log_.clear();
     incomplete_ = std::make_shared<int>();
-    follower_ = std::make_unique<Follower>(&options_);
     RaftCallbacks<Message> raft;
     raft.step_snapshot = [this](const Message& snap, const std::string&, ContentWriter::Done done) {
       ExpectOneSource(snap);
       installing_.push_back(std::move(done));
     };
-    follower_->inboxes.Add(std::make_shared<internal::Replica<Message>>(
-        kGroup, kFollower, /*thread=*/0, std::move(raft), &follower_->no_node_of));
+    follower_ = std::make_unique<Follower>(kFollower, kGroup, std::move(raft));
     raft_.on_snapshot = [this](NodeId from, GroupId group, const MessageView& view) {
-      return std::make_unique<CountedWriter>(follower_->receiver.OnSnapshot(from, group, view),
+      return std::make_unique<CountedWriter>(follower_->groups.OnSnapshot(from, group, view),
                                              incomplete_);
     };
   }
@@ -166,7 +153,7 @@ class SnapshotSearchTest : public OneTableTest {
     const size_t id =
         attempts_.size() - 1 - Below(1 + Below(std::min<size_t>(attempts_.size(), 4)));
     if (choice < 29) return Continue(id, /*is_damaged=*/choice == 5);
-    if (choice < 32) return follower_->receiver.Deliver(0, {});
+    if (choice < 32) return follower_->groups.Deliver(0, 0);
     if (choice < 35) return EndInstallation(/*succeeds=*/choice == 32);
     if (choice < 37) return Kill(attempts_[id].node);
     if (choice == 37) return Cancel(id);
@@ -221,10 +208,13 @@ class SnapshotSearchTest : public OneTableTest {
     attempt.sent = 0;
     attempt.next = Attempt::Next::kProgress;
     Call(id, "header", header.SerializeAsString());
-    if (raft_.Seen().resumed.empty()) return;
+    const std::vector<ReceivedMessage> resumed = raft_.Seen().resumed;
+    if (resumed.empty()) return;
+    EXPECT_EQ(std::tie(resumed.back().from, resumed.back().group, resumed.back().term),
+              std::tie(attempt.node, kGroup, attempt.term));
     raft_.Forget();
     ++resumptions_;
-    follower_->receiver.OnSnapshotResumed(attempt.node, kGroup, view);
+    follower_->groups.OnSnapshotResumed(attempt.node, kGroup, view);
   }
 
   void SkipReceivedBytes(size_t id) {
@@ -287,7 +277,7 @@ class SnapshotSearchTest : public OneTableTest {
       attempts_.push_back({/*node=*/5, attempts_.size() + 1, 100, "the state 100."});
       Attempt& attempt = attempts_.back();
       for (int step = 0; step < 20 && attempt.next != Attempt::Next::kNothing; ++step) {
-        follower_->receiver.Deliver(0, {});
+        follower_->groups.Deliver(0, 0);
         EndInstallation(/*succeeds=*/true);
         if (attempt.next != Attempt::Next::kResult) {
           Continue(attempts_.size() - 1, /*is_damaged=*/false);
