@@ -6,7 +6,7 @@ namespace hawser {
 namespace {
 
 // The size, the type, the flags, and all numbers and lengths that do not belong to an entry.
-constexpr size_t kBundledHeadBytesMax = 4 + 8 * kVarintBytesMax + 2 + 3 * 3;
+constexpr size_t kBundledFieldBytesMax = 4 + 8 * kVarintBytesMax + 2 + 3 * 3;
 // The length of an entry's data, and its details.
 constexpr size_t kBundledLengthBytesMax = 3;
 constexpr size_t kBundledDetailBytesMax = 1 + 2 * kVarintBytesMax + 3;
@@ -14,6 +14,32 @@ constexpr uint8_t kAllBundledFlags = 0x7f;
 
 uint64_t UsualLogTerm(const MessageView& message) {
   return message.type == MessageType::kApp ? message.term : 0;
+}
+
+// Like WriteVarint, but faster for up to four bytes.
+ABSL_ATTRIBUTE_ALWAYS_INLINE inline char* WriteShortVarint(uint64_t value, char* out) {
+#pragma GCC unroll 4
+  for (int i = 0; i < 4; ++i) {
+    if (value < 0x80) {
+      out[i] = static_cast<char>(value);
+      return out + i + 1;
+    }
+    out[i] = static_cast<char>(value | 0x80);
+    value >>= 7;
+  }
+  return WriteVarint(value, out + 4);
+}
+
+// Like ReadVarint, but faster for one byte. Returns nullptr if `in` is null.
+ABSL_ATTRIBUTE_ALWAYS_INLINE inline const char* ReadShortVarint(const char* in, const char* end,
+                                                                uint64_t* value) {
+  if (ABSL_PREDICT_FALSE(in == nullptr || in == end)) return nullptr;
+  *value = static_cast<uint8_t>(*in);
+  if (*value < 0x80) return in + 1;
+  if (static_cast<size_t>(end - in) < kVarintBytesMax) return ReadVarint(in, end, value);
+  bool is_valid = true;
+  *value = TakePaddedVarint(&in, &is_valid);
+  return is_valid ? in : nullptr;
 }
 
 char* WriteSized(absl::string_view bytes, char* out) {
@@ -91,8 +117,11 @@ MessageView BundleMessage(absl::string_view records, const BundleTotals& totals,
 
 bool BundleReader::Read(absl::string_view records) {
   BundledHead head;
-  const char* in = ReadBundledHead(records, &head);
-  if (in == nullptr) return false;
+  return ReadBundledHead(records, &head) != nullptr && ReadBody(head);
+}
+
+bool BundleReader::ReadBody(const BundledHead& head) {
+  const char* in = head.record + head.head_bytes;
   const char* const end = head.record + head.record_bytes;
   group_ = head.group;
   MessageView& message = message_;
@@ -140,7 +169,7 @@ std::optional<BundleWriter::Plan> BundleWriter::PlanOf(const MessageView& messag
   const size_t entry_bytes =
       kBundledLengthBytesMax + (plan.flags != 0 ? kBundledDetailBytesMax : 0);
   plan.record_bytes_max =
-      kBundledHeadBytesMax + message.entries.size() * entry_bytes + plan.payload_bytes;
+      kBundledFieldBytesMax + message.entries.size() * entry_bytes + plan.payload_bytes;
   if ((plan.payload_bytes | message.entries.size()) != 0) plan.flags |= bundle_flags::kPayload;
   if (message.log_term != UsualLogTerm(message)) plan.flags |= bundle_flags::kLogTerm;
   if (message.commit != 0) plan.flags |= bundle_flags::kCommit;
@@ -157,13 +186,14 @@ void BundleWriter::Add(uint64_t group, const MessageView& message, const Plan& p
   char* const record = memory_.get() + bytes_;
   record[2] = static_cast<char>(message.type);
   record[3] = static_cast<char>(flags);
-  char* out = WriteVarint(message.index, WriteVarint(message.term, WriteVarint(group, record + 4)));
+  char* out = WriteShortVarint(message.index,
+                               WriteShortVarint(message.term, WriteShortVarint(group, record + 4)));
   if ((flags & bundle_flags::kPayload) != 0) {
     out = WriteVarint(plan.payload_bytes, WriteVarint(message.entries.size(), out));
   }
   out = WriteVarint(message.from, WriteVarint(message.to, out));
   if ((flags & bundle_flags::kLogTerm) != 0) out = WriteVarint(message.log_term, out);
-  if ((flags & bundle_flags::kCommit) != 0) out = WriteVarint(message.commit, out);
+  if ((flags & bundle_flags::kCommit) != 0) out = WriteShortVarint(message.commit, out);
   if (flags >= bundle_flags::kRejection) out = WriteRareFields(message, flags, out);
   for (const EntryView& entry : message.entries) {
     if ((flags & bundle_flags::kEntryDetails) != 0) out = WriteEntryDetails(entry, out);

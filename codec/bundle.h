@@ -65,6 +65,7 @@ struct BundledHead {
   uint8_t entries = 0;
   MessageType type = MessageType::kHup;
   uint8_t flags = 0;
+  uint8_t head_bytes = 0;
 };
 
 // Returns true for the types that a record can have.
@@ -73,47 +74,62 @@ constexpr bool IsBundledType(MessageType type) {
          type != MessageType::kSnap;
 }
 
-// Reads a varint like ReadVarint, but is faster for up to four bytes, and accepts a null `in`.
-ABSL_ATTRIBUTE_ALWAYS_INLINE inline const char* ReadShortVarint(const char* in, const char* end,
-                                                                uint64_t* value) {
-  if (ABSL_PREDICT_FALSE(in == nullptr || in == end)) return nullptr;
-  uint64_t byte = static_cast<uint8_t>(*in);
-  *value = byte;
-  if (byte < 0x80) return in + 1;
-  if (ABSL_PREDICT_FALSE(end - in < 4)) return ReadVarint(in, end, value);
+// The size, the type, the flags and five numbers.
+inline constexpr size_t kBundledHeadBytesMax = 4 + 5 * kVarintBytesMax;
+
+// Reads a varint and moves `*in` behind it. Clears `*is_valid` if it has more than 64 bits.
+// REQUIRES: kVarintBytesMax bytes can be read.
+ABSL_ATTRIBUTE_ALWAYS_INLINE inline uint64_t TakePaddedVarint(const char** in, bool* is_valid) {
+  const char* const begin = *in;
+  uint64_t value = static_cast<uint8_t>(*(*in)++);
+  if (value < 0x80) return value;
 #pragma GCC unroll 3
   for (int i = 1; i < 4; ++i) {
-    byte = static_cast<uint8_t>(in[i]);
-    *value += (byte - 1) << (7 * i);  // Also clears the high bit of the previous byte.
-    if (byte < 0x80) return in + i + 1;
+    const uint64_t byte = static_cast<uint8_t>(*(*in)++);
+    value += (byte - 1) << (7 * i);  // Also clears the high bit of the previous byte.
+    if (byte < 0x80) return value;
   }
-  return ReadVarint(in, end, value);
+  uint64_t long_value = 0;
+  const char* const end = ReadVarint(begin, begin + kVarintBytesMax, &long_value);
+  *is_valid = *is_valid && end != nullptr;
+  if (end != nullptr) *in = end;
+  return long_value;
 }
 
 // Reads the head of the record at the start of `records`. Returns where its body begins, or nullptr
 // if the head is malformed.
 ABSL_ATTRIBUTE_ALWAYS_INLINE inline const char* ReadBundledHead(absl::string_view records,
                                                                 BundledHead* head) {
-  constexpr size_t kFixedBytes = 4;
-  if (records.size() < kFixedBytes) return nullptr;
-  head->record = records.data();
-  std::memcpy(&head->record_bytes, head->record, sizeof(head->record_bytes));
-  if (head->record_bytes < kFixedBytes || head->record_bytes > records.size()) return nullptr;
-  head->type = static_cast<MessageType>(head->record[2]);
-  head->flags = static_cast<uint8_t>(head->record[3]);
-  const char* const end = head->record + head->record_bytes;
-  const char* in = ReadShortVarint(head->record + kFixedBytes, end, &head->group);
-  in = ReadShortVarint(in, end, &head->term);
-  in = ReadShortVarint(in, end, &head->index);
-  uint64_t entries = 0;
-  uint64_t payload_bytes = 0;
-  if ((head->flags & bundle_flags::kPayload) != 0) {
-    in = ReadShortVarint(ReadShortVarint(in, end, &entries), end, &payload_bytes);
-    if (entries > kBundledEntriesMax || payload_bytes > head->record_bytes) return nullptr;
+  // Only the last records of a bundle need a copy, and no number needs a check of its end.
+  std::array<char, kBundledHeadBytesMax> padded;
+  const char* begin = records.data();
+  if (ABSL_PREDICT_FALSE(records.size() < padded.size())) {
+    padded.fill(0);
+    records.copy(padded.data(), records.size());
+    begin = padded.data();
   }
-  head->entries = static_cast<uint8_t>(entries);
-  head->payload_bytes = static_cast<uint16_t>(payload_bytes);
-  return IsBundledType(head->type) ? in : nullptr;
+  BundledHead read;
+  read.record = records.data();
+  std::memcpy(&read.record_bytes, begin, sizeof(read.record_bytes));
+  read.type = static_cast<MessageType>(begin[2]);
+  read.flags = static_cast<uint8_t>(begin[3]);
+  const char* in = begin + 4;
+  bool is_valid = true;
+  read.group = TakePaddedVarint(&in, &is_valid);
+  read.term = TakePaddedVarint(&in, &is_valid);
+  read.index = TakePaddedVarint(&in, &is_valid);
+  if ((read.flags & bundle_flags::kPayload) != 0) {
+    const uint64_t entries = TakePaddedVarint(&in, &is_valid);
+    const uint64_t payload_bytes = TakePaddedVarint(&in, &is_valid);
+    if (entries > kBundledEntriesMax || payload_bytes > read.record_bytes) return nullptr;
+    read.entries = static_cast<uint8_t>(entries);
+    read.payload_bytes = static_cast<uint16_t>(payload_bytes);
+  }
+  read.head_bytes = static_cast<uint8_t>(in - begin);
+  *head = read;
+  is_valid =
+      is_valid && read.head_bytes <= read.record_bytes && read.record_bytes <= records.size();
+  return is_valid && IsBundledType(read.type) ? read.record + read.head_bytes : nullptr;
 }
 
 // Calls `visit(head)` for each record. Stops at a malformed head, and then returns false.
@@ -133,6 +149,8 @@ class BundleReader {
  public:
   // Decodes the record at the start of `records`. Returns false if it is malformed.
   bool Read(absl::string_view records);
+  // Like Read, for a record whose head ReadBundledHead has accepted.
+  bool ReadBody(const BundledHead& head);
 
   // Return the last record. The message is valid until the next call of Read, and its byte strings
   // point into the input.

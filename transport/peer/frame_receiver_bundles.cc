@@ -45,7 +45,7 @@ ABSL_ATTRIBUTE_NOINLINE void FrameReceiver::NoteCommits(absl::Span<const Bundled
   BundleReader reader;
   admission_->WithFlow([&](AppendFlow& flow) {
     for (const BundledHead& head : records) {
-      if (reader.Read(head.bytes())) flow.OnReceived(head.group, reader.message());
+      if (reader.ReadBody(head)) flow.OnReceived(head.group, reader.message());
     }
   });
 }

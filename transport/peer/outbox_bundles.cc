@@ -58,7 +58,7 @@ void Outbox::Split(QueuedMessage* bundle, absl::FunctionRef<bool(GroupId)> is_ou
 
 void Outbox::PlaceRecord(const QueuedMessage& bundle, const BundledHead& head,
                          BundleReader* reader) {
-  HAWSER_CHECK(reader->Read(head.bytes()));
+  HAWSER_CHECK(reader->ReadBody(head));
   QueuedMessage* const message =
       shared_->messages->Make(reader->message(), Hold(), /*on_loop_thread=*/true);
   if (message == nullptr) {

@@ -15,12 +15,12 @@ size_t Arrivals::MoveTo(Replica* replica, Arrivals* other) {
     if (position < next_) continue;
     Arrival& arrival = arrivals_[position];
     Parcel& parcel = ParcelOf(arrival);
-    if (arrival.record == nullptr) {
+    if (arrival.head.record == nullptr) {
       other->AddParcel(std::move(parcel));
     } else {
       other->AddParcel(parcel.from, /*of_group=*/0, MessageView(), parcel.lease.Share());
     }
-    other->Add(replica, arrival.record, arrival.record_bytes);
+    other->Add(replica, arrival.head);
     arrival.has_moved = true;
   }
   return other->size() - before;

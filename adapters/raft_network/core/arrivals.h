@@ -12,6 +12,7 @@
 #include "absl/container/inlined_vector.h"
 #include "absl/functional/any_invocable.h"
 #include "adapters/raft_network/core/replica.h"
+#include "codec/bundle.h"
 #include "codec/message_view.h"
 #include "transport/ownership.h"
 #include "transport/transport.h"
@@ -49,10 +50,12 @@ struct Parcel {
 
 // One message or piece of work.
 struct Arrival {
-  Replica* to = nullptr;         // Null for a group that is unknown, and for work of the node.
-  const char* record = nullptr;  // Null unless the message lies in a bundle.
-  uint32_t parcel = 0;
-  uint16_t record_bytes = 0;
+  Arrival(Replica* replica, const BundledHead& of_record, uint32_t in_parcel)
+      : to(replica), head(of_record), parcel(in_parcel) {}
+
+  Replica* to;       // Null for a group that is unknown, and for work of the node.
+  BundledHead head;  // Has no record unless the message lies in a bundle.
+  uint32_t parcel;
   bool has_moved = false;  // True if it is in the queue of another thread now.
 };
 
@@ -65,8 +68,8 @@ class Arrivals {
     parcels_.emplace_back(std::forward<Arguments>(arguments)...);
     last_parcel_ = static_cast<uint32_t>(parcels_.size() - 1);
   }
-  void Add(Replica* to, const char* record = nullptr, uint16_t record_bytes = 0) {
-    arrivals_.push_back({to, record, last_parcel_, record_bytes, false});
+  void Add(Replica* to, const BundledHead& head = {}) {
+    arrivals_.emplace_back(to, head, last_parcel_);
   }
   // Keeps `replica` until Clear, because arrivals and a running callback refer to it.
   void Keep(SharedReplica replica) { kept_.push_back(std::move(replica)); }
@@ -77,7 +80,8 @@ class Arrivals {
 
   size_t size() const { return arrivals_.size(); }
   bool HasNext() const { return next_ < arrivals_.size(); }
-  Arrival Next() { return arrivals_[next_++]; }
+  // The result is valid until Clear.
+  const Arrival& Next() { return arrivals_[next_++]; }
   // Returns the arrival that follows after `count` others, or null.
   const Arrival* Peek(size_t count) const {
     return next_ + count < arrivals_.size() ? &arrivals_[next_ + count] : nullptr;

@@ -43,7 +43,7 @@ void Deliverer::Deliver(int thread, int64_t patience_ns) {
 
 [[gnu::flatten]] ABSL_ATTRIBUTE_NOINLINE void Deliverer::HandleAll(int thread, Arrivals* arrivals) {
   while (arrivals->HasNext()) {
-    const Arrival arrival = arrivals->Next();
+    const Arrival& arrival = arrivals->Next();
     PrefetchReplicas(*arrivals);
     Parcel& parcel = arrivals->ParcelOf(arrival);
     if (!arrival.has_moved) Handle(thread, arrival, &parcel);
@@ -55,9 +55,9 @@ void Deliverer::Deliver(int thread, int64_t patience_ns) {
 void Deliverer::Handle(int thread, const Arrival& arrival, Parcel* parcel) {
   GroupId group = parcel->group;
   const MessageView* view = &parcel->view;
-  if (arrival.record != nullptr) {
+  if (arrival.head.record != nullptr) {
     BundleReader& reader = readers_[thread];
-    if (!reader.Read({arrival.record, arrival.record_bytes})) {
+    if (!reader.ReadBody(arrival.head)) {
       return context_->node->ReportMalformedRecord(parcel->from);
     }
     group = reader.group();

@@ -144,7 +144,7 @@ ABSL_ATTRIBUTE_NOINLINE void Inboxes::OpenBundle(Inbox* inbox, NodeId from, cons
       inbox.waiting.AddParcel(from, /*of_group=*/0, MessageView(), lease.Share());
     }
     if (Admit(target, from, head.group, head.type)) {
-      inbox.waiting.Add(target.replica, head.record, head.record_bytes);
+      inbox.waiting.Add(target.replica, head);
     }
   }
   for (Inbox* const inbox : opened_) inbox->opened = Opened::kNotYet;

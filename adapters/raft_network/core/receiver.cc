@@ -44,7 +44,7 @@ void Receiver::OnBundle(NodeId from, absl::Span<const BundledHead> records, cons
   if (refused.empty()) return;
   BundleReader reader;
   for (const BundledHead* const head : refused) {
-    if (!reader.Read(head->bytes())) return context_->node->ReportMalformedRecord(from);
+    if (!reader.ReadBody(*head)) return context_->node->ReportMalformedRecord(from);
     MessageView view = reader.message();
     Lease none;
     if (view.entries.empty() && view.context.data() == nullptr && view.unknown_fields.empty()) {

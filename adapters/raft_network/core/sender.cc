@@ -10,6 +10,7 @@
 #include "adapters/raft_network/core/snapshot_content.h"
 #include "base/check.h"
 #include "transport/lane.h"
+#include "transport/memory/message_pool.h"
 #include "transport/stream/batch_runs.h"
 
 namespace hawser::raft_network_internal {
@@ -42,8 +43,6 @@ bool NeedsShare(const MessageView& view) {
 }
 
 }  // namespace
-
-Sender::Sender() { storages_.push_back(std::make_unique<ViewStorage>()); }
 
 void Sender::Open(Context* context, Inboxes* inboxes, bool may_bundle) {
   context_ = context;
@@ -90,20 +89,29 @@ ViewOutbox::Selected Sender::Select(size_t position) {
   return {};
 }
 
-[[gnu::flatten]] void Sender::Add(const MessageView& view) {
+ABSL_ATTRIBUTE_NOINLINE void Sender::AddPlace() {
+  views_.emplace_back();
+  sources_.emplace_back();
+}
+
+void Sender::Add() {
   Replica* const replica = selected().get();
-  views_.push_back({replica->NodeOfReplica(view.to), replica->group(), view, {}});
-  senders_.push_back(replica);
-  view_bytes_ += EntryBytes(view);
-  if (ABSL_PREDICT_FALSE(views_.size() == storages_.size())) {
-    storages_.push_back(std::make_unique<ViewStorage>());
-  }
-  if (view_bytes_ >= kViewBytesMax || views_.size() >= kRunBatchMessagesMax) Flush(false);
+  BatchMessage& added = views_[count_];
+  added.node = replica->NodeOfReplica(added.message.to);
+  added.group = replica->group();
+  sources_[count_].replica = replica;
+  const size_t bytes = PayloadBytes(added.message);
+  view_bytes_ += bytes;
+  may_be_large_ |= bytes + added.message.entries.size() * sizeof(EntryView) >
+                   kKeptEntriesMax * sizeof(EntryView);
+  if (ABSL_PREDICT_FALSE(++count_ == sources_.size())) AddPlace();
+  if (view_bytes_ >= kViewBytesMax || count_ >= kRunBatchMessagesMax) Flush(/*closes=*/false);
 }
 
 void Sender::Lend(const MessageView& view, std::shared_ptr<const void> owner) {
   Replica* const replica = selected().get();
   const NodeId node = replica->NodeOfReplica(view.to);
+  may_be_large_ = true;
   Flush(/*closes=*/true);
   const Hold hold = HoldOf(std::move(owner));
   sends_alone_ = true;
@@ -128,35 +136,33 @@ void Sender::AddOwn(const MessageView& view, Work step) {
 
 // --- Sending ---
 
-ABSL_ATTRIBUTE_NOINLINE void Sender::Flush(bool closes) {
-  sends_alone_ = views_.size() == 1 && !may_bundle_;
+[[gnu::flatten]] ABSL_ATTRIBUTE_NOINLINE void Sender::Flush(bool closes) {
+  sends_alone_ = count_ == 1 && !may_bundle_;
   const auto send = [this](const BatchMessage& first, const MessageView& view) {
     const SendResult result =
-        SendByRules(senders_[&first - views_.data()], first.node, view, Hold());
+        SendByRules(sources_[&first - views_.data()].replica, first.node, view, Hold());
     if (ABSL_PREDICT_FALSE(result != SendResult::kAccepted)) OnResult(first.group, view, result);
     return result;
   };
-  if (views_.size() == 1) {
+  if (count_ == 1) {
     send(views_[0], views_[0].message);
-  } else if (!views_.empty()) {
-    SendInRuns(absl::MakeSpan(views_), send);
+  } else if (count_ != 0) {
+    SendInRuns({views_.data(), count_}, send);
   }
   for (size_t i = 0; closes && may_bundle_ && i < destinations_used_; ++i) {
     for (const Lane lane : {Lane::kUrgent, Lane::kAppend}) CloseBundle(&destinations_[i], lane);
   }
   batch_.reset();
-  ReleaseStorages();
+  if (std::exchange(may_be_large_, false)) ReleaseLargeStorages();
+  count_ = view_bytes_ = 0;
 }
 
-void Sender::ReleaseStorages() {
-  // The next storage can have had a message that was not added.
-  for (size_t i = 0; i <= views_.size(); ++i) {
+ABSL_ATTRIBUTE_NOINLINE void Sender::ReleaseLargeStorages() {
+  // The next place can have had a message that was not added.
+  for (size_t i = 0; i <= count_; ++i) {
     const size_t entries_max = i < kLongViews ? kKeptEntriesOfLongViewMax : kKeptEntriesMax;
-    if (IsLarge(*storages_[i], entries_max)) storages_[i] = std::make_unique<ViewStorage>();
+    if (IsLarge(*sources_[i].storage, entries_max)) sources_[i] = Source();
   }
-  views_.clear();
-  senders_.clear();
-  view_bytes_ = 0;
 }
 
 Node::Batch& Sender::batch() {
@@ -243,7 +249,7 @@ ABSL_ATTRIBUTE_NOINLINE void Sender::CloseBundle(Destination* to, Lane lane) {
 void Sender::SendRecords(Destination* to, absl::string_view records) {
   BundleReader reader;
   ForEachBundled(records, [&](const BundledHead& head) {
-    HAWSER_CHECK(reader.Read(head.bytes()));
+    HAWSER_CHECK(reader.ReadBody(head));
     const SendResult result = SendSingle(to, head.group, reader.message(), Hold());
     OnResult(head.group, reader.message(), result);
   });
@@ -274,6 +280,7 @@ ABSL_ATTRIBUTE_NOINLINE void Sender::OnResult(GroupId group, const MessageView& 
 }
 
 void Sender::Refuse(GroupId group, const MessageView& view, absl::string_view reason) {
+  may_be_large_ = true;
   const int type = static_cast<int>(view.type);
   warnings_.emplace_back(
       absl::StrCat("type ", type, " ", reason.substr(0, 16)),

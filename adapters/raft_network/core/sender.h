@@ -32,7 +32,7 @@ namespace hawser::raft_network_internal {
 // Each thread keeps an instance for its next call of Send, in any network. Not thread-safe.
 class Sender {
  public:
-  Sender();
+  Sender() { AddPlace(); }
 
   void Open(Context* context, Inboxes* inboxes, bool may_bundle);
   // Sends the rest, and queues the reports of refusals.
@@ -40,8 +40,8 @@ class Sender {
 
   void Begin(absl::Span<const GroupId> groups);
   ViewOutbox::Selected Select(size_t position);
-  ViewStorage* storage() { return storages_[views_.size()].get(); }
-  void Add(const MessageView& view);
+  ViewPlace place() { return {&views_[count_].message, sources_[count_].storage.get()}; }
+  void Add();
   void Lend(const MessageView& view, std::shared_ptr<const void> owner);
   void AddSnapshot(OutgoingSnapshot* snapshot);
   void AddOwn(const MessageView& view, Work step);
@@ -60,6 +60,13 @@ class Sender {
     std::array<BundleWriter, 2> writers = {BundleWriter(3700), BundleWriter(kBundleBytesMax)};
   };
 
+  // What belongs to a view.
+  struct Source {
+    Replica* replica = nullptr;
+    std::unique_ptr<ViewStorage> storage = std::make_unique<ViewStorage>();
+  };
+
+  void AddPlace();
   const SharedReplica& selected() const { return replicas_[selected_]; }
   // Returns null if `node` has never been a peer. The result is valid until the next call.
   Destination* DestinationOf(NodeId node);
@@ -67,7 +74,7 @@ class Sender {
 
   // Sends the views, and with `closes` also the open bundles.
   void Flush(bool closes);
-  void ReleaseStorages();
+  void ReleaseLargeStorages();
   SendResult SendByRules(Replica* replica, NodeId node, const MessageView& view, Hold hold);
   // Sends a message that the rules have passed.
   SendResult Pass(Destination* to, Replica* replica, const MessageView& view, Hold hold);
@@ -88,10 +95,12 @@ class Sender {
   std::array<SharedReplica, ViewOutbox::kGroupsMax> replicas_;
   size_t selected_ = 0;
 
+  // Both have more than `count_` elements, and those behind it are free places.
   std::vector<BatchMessage> views_;
-  std::vector<Replica*> senders_;                       // The replica of each view.
-  std::vector<std::unique_ptr<ViewStorage>> storages_;  // Has more elements than `views_`.
+  std::vector<Source> sources_;
+  size_t count_ = 0;
   size_t view_bytes_ = 0;
+  bool may_be_large_ = false;  // True if a storage can have grown too much to be kept.
 
   std::vector<Destination> destinations_;  // The first `destinations_used_` belong to this call.
   size_t destinations_used_ = 0;

@@ -18,7 +18,7 @@ Sender* TakeSender() { return idle_sender != nullptr ? idle_sender.release() : n
 }  // namespace
 
 ViewOutbox::ViewOutbox(Groups* groups, bool has_several_groups)
-    : sender_(TakeSender()), storage_(sender_->storage()) {
+    : sender_(TakeSender()), place_(sender_->place()) {
   sender_->Open(&groups->context(), &groups->inboxes(), has_several_groups);
 }
 
@@ -29,19 +29,19 @@ ViewOutbox::~ViewOutbox() {
 
 void ViewOutbox::Begin(absl::Span<const GroupId> groups) {
   sender_->Begin(groups);
-  storage_ = sender_->storage();
+  place_ = sender_->place();
 }
 
 ViewOutbox::Selected ViewOutbox::Select(size_t position) { return sender_->Select(position); }
 
-void ViewOutbox::Add(const MessageView& view) {
-  sender_->Add(view);
-  storage_ = sender_->storage();
+[[gnu::flatten]] void ViewOutbox::Add() {
+  sender_->Add();
+  place_ = sender_->place();
 }
 
 void ViewOutbox::Lend(const MessageView& view, std::shared_ptr<const void> owner) {
   sender_->Lend(view, std::move(owner));
-  storage_ = sender_->storage();
+  place_ = sender_->place();
 }
 
 void ViewOutbox::AddSnapshot(OutgoingSnapshot* snapshot) { sender_->AddSnapshot(snapshot); }

@@ -99,11 +99,18 @@ inline bool FitsEntries(const FurtherFields& further, const MessageView& view) {
 template <typename Message, typename Fields>
 class Conversion {
  public:
+  // Returns true if AddFurther is quickly known to add nothing.
+  [[gnu::flatten]] static bool IsUsual([[maybe_unused]] const Message& message,
+                                       [[maybe_unused]] const MessageView& view) {
+    if constexpr (kInherits && kIsProtobuf<Message>) {
+      return IsOrdinary(message) && !HasEntryTypeFrom(kFirstOwnType, view);
+    } else {
+      return false;
+    }
+  }
+
   // Adds the further fields of `message` to `view`, which ViewOf has made with `storage->entries`.
   static absl::Status AddFurther(const Message& message, ViewStorage* storage, MessageView* view) {
-    if constexpr (kInherits && kIsProtobuf<Message>) {
-      if (IsOrdinary(message) && !HasEntryTypeFrom(kFirstOwnType, *view)) return absl::OkStatus();
-    }
     if (absl::Status status = Find(message, *view, storage); !status.ok()) return status;
     const bool own_types = HasEntryTypeFrom(kFirstOwnType, *view);
     if (!own_types && !HasBytes(storage->further) && !HasBytes(storage->beside)) {

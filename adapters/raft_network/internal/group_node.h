@@ -125,6 +125,11 @@ struct OutgoingSnapshot {
   std::shared_ptr<const void> message;  // Keeps `view` and `data` valid.
 };
 
+struct ViewPlace {
+  MessageView* view;
+  ViewStorage* storage;
+};
+
 // Takes the views of one call of Send or SendBatch, on any thread. They must stay valid until the
 // next call of Begin, or until this object is destroyed, which sends the rest.
 class ViewOutbox {
@@ -148,10 +153,10 @@ class ViewOutbox {
   // Makes the next messages those of the group at `position`.
   Selected Select(size_t position);
 
-  // Returns the storage for the view of the next message.
-  ViewStorage* storage() { return storage_; }
-  // Sends a message to another replica.
-  void Add(const MessageView& view);
+  // Returns where the view of the next message must be made.
+  const ViewPlace& place() const { return place_; }
+  // Sends the view in place() to another replica.
+  void Add();
   // Like Add, but `owner` keeps the bytes valid, so that they need no copy.
   void Lend(const MessageView& view, std::shared_ptr<const void> owner);
   void AddSnapshot(OutgoingSnapshot* snapshot);
@@ -162,7 +167,7 @@ class ViewOutbox {
 
  private:
   Sender* const sender_;
-  ViewStorage* storage_;
+  ViewPlace place_;
 };
 
 }  // namespace hawser::raft_network_internal

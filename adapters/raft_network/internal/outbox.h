@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <iterator>
 #include <memory>
+#include <new>
 #include <type_traits>
 #include <utility>
 #include <vector>
@@ -108,9 +109,11 @@ class Outbox {
   // Moves from `message` only if it is an rvalue, and is large or stays in this process.
   template <typename Reference>
   void AddOne(Reference&& message) {
-    ViewStorage* const storage = views_.storage();
+    ViewStorage* const storage = views_.place().storage;
     storage->entries.clear();
-    MessageView view = Fields::ViewOf(message, &storage->entries);
+    // An assignment would copy the view.
+    MessageView& view =
+        *new (views_.place().view) MessageView(Fields::ViewOf(message, &storage->entries));
     const bool is_for_storage =
         view.type == MessageType::kStorageAppend || view.type == MessageType::kStorageApply;
     if (is_for_storage && raft().store()) {
@@ -124,8 +127,9 @@ class Outbox {
         return Lend(std::forward<Reference>(message));
       }
     }
+    if (Conversion<Message, Fields>::IsUsual(message, view)) return views_.Add();
     const absl::Status status = Conversion<Message, Fields>::AddFurther(message, storage, &view);
-    status.ok() ? views_.Add(view) : views_.Refuse(view, status.message());
+    status.ok() ? views_.Add() : views_.Refuse(view, status.message());
   }
 
   void AddOwn(const MessageView& view, Message message) {
