@@ -60,14 +60,14 @@ TEST(FrameBodiesTest, RdmaNoticeArrivesCleanedAndLimited) {
 
 TEST(FrameBodiesTest, EveryFieldOfHelloArrives) {
   const Hello sent = {1,  2,  3,  4,  "five", 6,  7,  8,  {"nine:9"}, {"ten:10"}, 11000, 12,
-                      13, 14, 15, 16, "17",   18, 19, 20, 21,         22,         23};
+                      13, 14, 15, 16, "17",   18, 19, 20, 21,         22,         23,    24};
   const auto fields = [](const Hello& h) {
     return std::tie(h.wire_version_min, h.wire_version_max, h.features, h.features_required,
                     h.cluster_id, h.node_id, h.to_node_id, h.incarnation, h.grpc_addresses,
                     h.rdma_addresses, h.frame_bytes_max, h.message_bytes_max, h.message_entries_max,
                     h.codec_groups_max, h.calls_max, h.receive_unit_bytes, h.rdma_proof, h.link_id,
-                    h.resumed_link_id, h.resumed_frames, h.fenced_epoch, h.fenced_sequence,
-                    h.fence);
+                    h.resumed_link_id, h.resumed_frames, h.fenced_epoch, h.fenced_sequence, h.fence,
+                    h.unconfirmed_bytes_max);
   };
   Hello got;
   ASSERT_EQ(DecodeHello(EncodeHello(sent), &got), CloseReason::kNone);
@@ -111,6 +111,7 @@ TEST(FrameBodiesTest, SomeFeaturesMustBeOfferedTogether) {
   EXPECT_EQ(FeaturesMissing(kFeatureCalls),
             kFeaturePredicted | kFeatureOwnTypes | kFeatureExtendedCodec | kFeatureRdmaNotices);
   EXPECT_EQ(FeaturesMissing(kFeatureCompression | kFeaturePredicted), kFeatureExtendedCodec);
+  EXPECT_EQ(FeaturesMissing(kFeatureBundles), kFeaturePredicted | kFeatureExtendedCodec);
   EXPECT_EQ(FeaturesMissing(kFeatureElections), kFeatureLastingReports);
 }
 
