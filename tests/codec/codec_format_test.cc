@@ -17,6 +17,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
+#include "codec/bundle.h"
 #include "codec/message_codec.h"
 #include "codec/msgapp_v2.h"
 #include "codec/raftpb_wire.h"
@@ -155,6 +156,37 @@ TEST(CodecFormatTest, ExamplesInDocumentationMatchEncoder) {
     }
   }
   EXPECT_GT(examples, 10);
+}
+
+TEST(CodecFormatTest, BundleInDocumentationMatchesWriter) {
+  std::ifstream page(kPage);
+  BundleWriter writer(kBundleBytesMax);
+  absl::string_view record;
+  int checked = 0;
+  for (std::string line; std::getline(page, line);) {
+    absl::string_view rest = line;
+    if (absl::ConsumePrefix(&rest, "    bundled ")) {
+      Example example;
+      Parse(rest, &example);
+      const size_t before = writer.records().size();
+      writer.Add(example.group, example.message, BundleWriter::PlanOf(example.message).value());
+      record = writer.records().substr(before);
+      BundleReader reader;
+      EXPECT_TRUE(reader.Read(record)) << line;
+      EXPECT_EQ(reader.message(), example.message) << line;
+    } else if (absl::StartsWith(line, "    record ")) {
+      EXPECT_EQ(line, absl::StrCat("    record", Hex(record)));
+      ++checked;
+    } else if (absl::StartsWith(line, "    bundle ")) {
+      EntryView entry;
+      MessageEncoder encoder;
+      const std::string bytes =
+          Encoded(0, BundleMessage(writer.records(), writer.totals(), &entry), &encoder);
+      EXPECT_EQ(line, absl::StrCat("    bundle", Hex(absl::StripSuffix(bytes, writer.records()))));
+      ++checked;
+    }
+  }
+  EXPECT_EQ(checked, 4);
 }
 
 // A message of the guide, and the bytes that the guide shows for it.

@@ -67,9 +67,10 @@ TEST(MessageCodecTest, PredictedMessagesMeetSizeLimits) {
   EXPECT_LE(size(message), 4u);
 }
 
-// etcd may use the types 24 and 25 one day.
-TEST(MessageCodecTest, CallsHaveOtherTypesThanRaftMessages) {
-  for (const auto& [type, on_wire] : {std::pair(kCallType, 126), {kCallResponseType, 127}}) {
+// etcd may use the types 24 to 26 one day.
+TEST(MessageCodecTest, CallsAndBundlesHaveOtherTypesThanRaftMessages) {
+  for (const auto& [type, on_wire] :
+       {std::pair(kCallType, 126), {kCallResponseType, 127}, {kBundleType, 125}}) {
     MessageEncoder encoder;
     MessageView message;
     message.type = type;
