@@ -69,6 +69,7 @@ class Dump {
         absl::StrCat("\"epoch\":", walker_.epoch(), ",\"lane\":\"", LaneName(walker_.header().lane),
                      "\",\"frame\":", frame_, ",\"group\":", decoded.group);
     if (message.pieces > 0) absl::StrAppend(&extra, ",\"pieces\":", message.pieces);
+    if (message.bundled) extra += ",\"bundled\":true";
     line_(MessageLine(
         {true, result_.messages, OffsetOf(frame) + message.offset, message.bytes.size()}, extra,
         decoded.message));

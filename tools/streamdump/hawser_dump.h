@@ -13,6 +13,9 @@
 //   epoch, group, lane  where it belongs
 //   frame               the number of the frame in which it ends, from 0
 //   pieces              the number of its fragments, if there are several
+//   bundled             true if it is a record of a bundle; pieces then counts those of the bundle
+//
+// A bundle has no line of its own.
 //
 // Compressed entries are printed expanded. The calls between admin servers ("hawser/status") appear
 // among the application's messages. The flag --frames adds a line for each frame, with its header,

@@ -2,6 +2,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/little_endian.h"
+#include "codec/bundle.h"
 #include "transport/ownership.h"
 
 namespace hawser {
@@ -16,6 +17,42 @@ CodecLimits WalkerLimits() {
   limits.entries_max = size_t{1} << 20;
   limits.groups_max = kSlotsMax;
   return limits;
+}
+
+std::string TotalsText(const BundleTotals& totals) {
+  return absl::StrCat(totals.messages, " records, ", totals.entries, " entries and ",
+                      totals.payload_bytes, " bytes of payload");
+}
+
+// Calls `sink` for each record of `bundle`. Returns an error message, or an empty string.
+std::string WalkRecords(const StreamWalker::Message& bundle, StreamWalker::Sink sink) {
+  const absl::string_view records = RecordsOf(bundle.decoded->message);
+  BundleReader reader;
+  BundleTotals totals;
+  for (size_t at = 0; at < records.size();) {
+    BundledHead head;
+    const bool has_head = ReadBundledHead(records.substr(at), &head) != nullptr;
+    if (!has_head || !reader.Read(head.bytes())) {
+      return absl::StrCat("bad_message: record ", totals.messages + 1,
+                          " of a bundle has a malformed ", has_head ? "body" : "head", ", at byte ",
+                          at, " of the records");
+    }
+    DecodedMessage decoded;
+    decoded.group = reader.group();
+    decoded.message = reader.message();
+    const size_t offset =
+        bundle.offset == 0 ? 0
+                           : bundle.offset + static_cast<size_t>(head.record - bundle.bytes.data());
+    sink({&decoded, head.bytes(), offset, bundle.pieces, /*bundled=*/true});
+    at += head.record_bytes;
+    ++totals.messages;
+    totals.entries += head.entries;
+    totals.payload_bytes += head.payload_bytes;
+  }
+  const std::string announced = TotalsText(TotalsOf(bundle.decoded->message));
+  if (announced == TotalsText(totals)) return "";
+  return absl::StrCat("bad_message: a bundle announces ", announced, ", but has ",
+                      TotalsText(totals));
 }
 
 }  // namespace
@@ -155,6 +192,7 @@ std::string StreamWalker::Expand(absl::string_view* body) {
 std::string StreamWalker::TakeData(absl::string_view body, size_t body_at, Sink sink) {
   const int lane = static_cast<int>(header_.lane);
   if (joiners_[lane].busy()) return "bad_frame: a message between the fragments of another one";
+  const bool is_expanded = body_at == 0;
   for (int at = 0; at < header_.count; ++at) {
     DecodedMessage decoded;
     const DecodeError error = decoders_[lane].Decode(body, &decoded);
@@ -162,7 +200,9 @@ std::string StreamWalker::TakeData(absl::string_view body, size_t body_at, Sink 
       return absl::StrCat("bad_message: ", DecodeErrorName(error), ", message ", at + 1, " of ",
                           header_.count, ", at byte ", body_at, " of the frame");
     }
-    sink({&decoded, body.substr(0, decoded.bytes), body_at, 0});
+    std::string wrong =
+        TakeMessage({&decoded, body.substr(0, decoded.bytes), is_expanded ? 0 : body_at, 0}, sink);
+    if (!wrong.empty()) return wrong;
     body.remove_prefix(decoded.bytes);
     body_at += decoded.bytes;
   }
@@ -189,8 +229,22 @@ std::string StreamWalker::TakeFragment(absl::string_view body, Sink sink) {
         DecodeErrorName(error == DecodeError::kNone ? DecodeError::kTrailingBytes : error), ", in ",
         header_.count + 1, " fragments");
   }
-  sink({&decoded, message, 0, header_.count + 1});
-  return "";
+  return TakeMessage({&decoded, message, 0, header_.count + 1}, sink);
+}
+
+std::string StreamWalker::TakeMessage(const Message& message, Sink sink) const {
+  const MessageView& view = message.decoded->message;
+  if (view.type != kBundleType) {
+    sink(message);
+    return "";
+  }
+  if (header_.lane == Lane::kBulk) return "bad_message: a bundle is in lane bulk";
+  if (view.entries.size() != 1 || RecordsOf(view).empty() ||
+      RecordsOf(view).size() > kBundleBytesMax) {
+    return absl::StrCat("bad_message: a bundle must have one entry of 1 to ", kBundleBytesMax,
+                        " bytes");
+  }
+  return WalkRecords(message, sink);
 }
 
 }  // namespace hawser

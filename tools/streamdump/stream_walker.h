@@ -36,13 +36,16 @@ class StreamWalker {
     size_t offset;
     // The number of fragments, or 0 if the message is part of a DATA frame.
     int pieces;
+    // True for a record of a bundle, whose fragments are those of the bundle.
+    bool bundled = false;
   };
   using Sink = absl::FunctionRef<void(const Message&)>;
 
   StreamWalker();
 
-  // Reads the next frame and calls `sink` for each message that ends in it. Returns an error
-  // message if the frame is invalid, and an empty string otherwise.
+  // Reads the next frame and calls `sink` for each message that ends in it, and for each
+  // record of a bundle. Returns an error message if the frame is invalid, and an empty string
+  // otherwise.
   std::string Take(absl::string_view frame, Sink sink);
 
   // Returns the header of the last frame.
@@ -62,6 +65,8 @@ class StreamWalker {
   std::string Expand(absl::string_view* body);
   std::string TakeData(absl::string_view body, size_t body_at, Sink sink);
   std::string TakeFragment(absl::string_view body, Sink sink);
+  // Calls `sink` for `message`, or for its records if it is a bundle.
+  std::string TakeMessage(const Message& message, Sink sink) const;
 
   State state_ = State::kHello;
   FrameHeader header_;

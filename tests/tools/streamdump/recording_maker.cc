@@ -143,6 +143,25 @@ void RecordingMaker::Pieces(bool last) {
   messages_.emplace_back(1, raftpb);
 }
 
+void RecordingMaker::OwnMessage(Lane lane, const MessageView& message, size_t piece_bytes) {
+  const std::string bytes = Encoded(0, message, &encoders_[static_cast<size_t>(lane)]);
+  FrameHeader header;
+  header.lane = lane;
+  if (piece_bytes == 0) {
+    header.type = FrameType::kData;
+    header.count = 1;
+    return Frame(header, {bytes, ""});
+  }
+  header.type = FrameType::kFragment;
+  for (size_t at = 0; at < bytes.size(); at += piece_bytes, ++header.count) {
+    header.first = at == 0;
+    header.last = at + piece_bytes >= bytes.size();
+    std::string piece(header.first ? sizeof(uint32_t) : 0, '\0');
+    if (header.first) StoreLittle<uint32_t>(static_cast<uint32_t>(bytes.size()), &piece[0]);
+    Frame(header, {piece + bytes.substr(at, piece_bytes), ""});
+  }
+}
+
 void RecordingMaker::MakeAll() {
   Open();
   StartEpoch();

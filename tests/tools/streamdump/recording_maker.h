@@ -52,6 +52,9 @@ class RecordingMaker {
   // Appends a message in fragments, with an urgent message after the first one. If `last` is false,
   // leaves out the last fragment.
   void Pieces(bool last);
+  // Appends a message of one of Hawser's own types, which messages() does not list. It is sent in
+  // fragments of `piece_bytes` bytes, unless that is 0.
+  void OwnMessage(Lane lane, const MessageView& message, size_t piece_bytes);
   void Control(FrameType type, absl::string_view body);
 
   const std::string& file() const { return file_; }
