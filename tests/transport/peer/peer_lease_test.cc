@@ -77,6 +77,28 @@ TEST_F(PeerLeaseTest, OnlyUrgentMessagesArriveWhileLimitIsReached) {
   EXPECT_TRUE(cluster_.RunUntil([&] { return b_->raft.messages.size() > before; }, 20));
 }
 
+// A lease on a message that is not copied keeps its whole frame.
+TEST_F(PeerLeaseTest, KeptTinyUrgentMessagesDoNotUseUpTheLimit) {
+  b_->raft.on_message = [this](NodeId, GroupId group, const MessageView&, Lease* lease) {
+    if (group == 1) kept_.push_back(std::move(*lease));
+  };
+  ASSERT_TRUE(cluster_.Connect(a_, b_));
+  const std::string context(500, 'c');
+  MessageView response = TestMessage(MessageType::kHeartbeatResp);
+  for (int round = 0; round < 200; ++round) {
+    for (GroupId group = 1; group <= 10; ++group) {
+      response.context = absl::string_view(context).substr(0, group == 1 ? 8 : context.size());
+      ASSERT_EQ(a_->SendFromOtherThread(2, group, response), SendResult::kAccepted);
+    }
+    cluster_.RunFor(1);
+  }
+  ASSERT_EQ(kept_.size(), 200u);
+  EXPECT_GT(b_->Describe(1).messages_copied_out, 0u);
+  EXPECT_LT(b_->Describe(1).leased_bytes, 256 * kKiB);
+  Flood();
+  EXPECT_EQ(b_->raft.messages.size(), 2000 + index_);
+}
+
 TEST_F(PeerLeaseTest, RemainingMessagesArriveAfterLeasesAreReleased) {
   ASSERT_TRUE(cluster_.Connect(a_, b_));
   Flood();

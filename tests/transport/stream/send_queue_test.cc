@@ -4,7 +4,9 @@
 
 #include <gtest/gtest.h>
 
+#include <array>
 #include <deque>
+#include <random>
 #include <vector>
 
 namespace hawser {
@@ -116,6 +118,64 @@ TEST_F(SendQueueTest, RemoveIfCanRemoveAllMessages) {
       Lane::kAppend, [](const QueuedMessage&) { return true; }, [](QueuedMessage*) {});
   EXPECT_TRUE(queue_.empty());
   EXPECT_EQ(queue_.tally(Lane::kAppend), (Tally{0, 0}));
+}
+
+TEST_F(SendQueueTest, SmallAppendPassesBacklogOfOtherGroupOnlyIfGroupsTakeTurns) {
+  for (const bool takes_turns : {true, false}) {
+    SendQueue queue(takes_turns);
+    for (int i = 0; i < 100; ++i) queue.Push(Message(1, Lane::kAppend, 64 << 10));
+    queue.Push(Message(2, Lane::kAppend, 50));
+    EXPECT_EQ(queue.tally(Lane::kAppend), (Tally{101, (100 << 16) + 50}));
+    int before = 0;
+    while (queue.Pop(Lane::kAppend)->group != 2) ++before;
+    // The order of the first 256 KiB is fixed.
+    EXPECT_EQ(before, takes_turns ? 4 : 100);
+  }
+}
+
+TEST_F(SendQueueTest, TurnsKeepOrderOfEachGroup) {
+  SendQueue queue(/*takes_turns=*/true);
+  std::mt19937 random;  // NOLINT(cert-msc51-cpp): always the same messages.
+  std::array<std::deque<QueuedMessage*>, 5> waiting;  // By group.
+  const auto pop = [&] {
+    QueuedMessage* const message = queue.Pop(Lane::kAppend);
+    ASSERT_EQ(message, waiting[message->group].front());
+    waiting[message->group].pop_front();
+  };
+  for (int i = 1; i <= 2000; ++i) {
+    const GroupId group = random() % waiting.size();
+    waiting[group].push_back(Message(group, Lane::kAppend, random() % (1 << random() % 19)));
+    queue.Push(waiting[group].back());
+    if (random() % 3 != 0) pop();
+    if (i % 700 == 0) queue.EndTurns();
+  }
+  EXPECT_FALSE(queue.turns().empty());
+  while (!queue.empty()) pop();
+  for (const auto& messages : waiting) EXPECT_TRUE(messages.empty());
+}
+
+TEST_F(SendQueueTest, GroupsWithBacklogsGetEqualBytes) {
+  GroupTurns turns;
+  for (int i = 0; i < 100; ++i) turns.Push(Message(1, Lane::kAppend, 100000));
+  for (int i = 0; i < 1000; ++i) turns.Push(Message(2, Lane::kAppend, 10000));
+  std::array<int, 3> sent{};  // By group.
+  while (sent[1] < 50) ++sent[turns.Pop()->group];
+  EXPECT_NEAR(sent[2], 500, 10);
+  // A group that was idle has saved up no turns.
+  for (int i = 0; i < 10; ++i) turns.Push(Message(0, Lane::kAppend, 100000));
+  while (sent[0] < 5) ++sent[turns.Pop()->group];
+  EXPECT_NEAR(sent[1], 55, 1);
+}
+
+TEST_F(SendQueueTest, RemoveIfSeesMessagesThatWaitForTheirTurn) {
+  SendQueue queue(/*takes_turns=*/true);
+  for (GroupId group : {1, 1, 2, 1, 2}) queue.Push(Message(group, Lane::kAppend, 1 << 20));
+  ASSERT_TRUE(queue.turns().Has(2));
+  queue.RemoveIf(
+      Lane::kAppend, [](const QueuedMessage& message) { return message.group == 2; },
+      [](QueuedMessage*) {});
+  EXPECT_EQ(queue.tally(Lane::kAppend), (Tally{3, 3 << 20}));
+  EXPECT_FALSE(queue.turns().Has(2));
 }
 
 }  // namespace
