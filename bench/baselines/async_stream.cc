@@ -20,6 +20,8 @@ void* TagOf(int follower, Step step) {
 int FollowerOf(void* tag) { return static_cast<int>(reinterpret_cast<uintptr_t>(tag) >> 2); }
 Step StepOf(void* tag) { return static_cast<Step>(reinterpret_cast<uintptr_t>(tag) & 3); }
 
+}  // namespace
+
 void ShutDown(grpc::CompletionQueue* queue) {
   queue->Shutdown();
   void* tag;
@@ -27,8 +29,6 @@ void ShutDown(grpc::CompletionQueue* queue) {
   while (queue->Next(&tag, &ok)) {
   }
 }
-
-}  // namespace
 
 absl::Status AsyncLeader::Connect(const std::vector<std::string>& followers) {
   grpc::ChannelArguments arguments;

@@ -23,6 +23,9 @@ namespace hawser::bench {
 // The names and values of gRPC's arguments for channels and servers.
 using GrpcArguments = std::vector<std::pair<std::string, int>>;
 
+// Shuts `queue` down, and drops its remaining completions.
+void ShutDown(grpc::CompletionQueue* queue);
+
 // An AsyncLeader owns a stream to each follower. A derived class encodes and decodes the messages.
 //
 // Threads: the member's thread reads the completion queue.

@@ -1,73 +1,15 @@
 #include "bench/baselines/batch_stream.h"
 
-#include <grpcpp/impl/codegen/proto_utils.h>
-
 #include <deque>
 #include <utility>
 #include <vector>
 
 #include "bench/baselines/async_stream.h"
-#include "bench/baselines/batch.pb.h"
+#include "bench/baselines/batch_encoder.h"
 #include "bench/baselines/raftpb_messages.h"
-#include "google/protobuf/io/coded_stream.h"
 
 namespace hawser::bench {
 namespace {
-
-constexpr char kBatchMethod[] = "/hawser.bench.Batches/Stream";
-
-// A batch of this size is full. Its last message must also fit into gRPC's limit of 4 MiB.
-constexpr size_t kFullBatchBytes = size_t{1} << 20;
-static_assert(kFullBatchBytes + kMaxMessageBytes < size_t{4} << 20);
-
-// Turns off the parts of gRPC that a Raft does not need, and lets a stream begin with a window that
-// holds two full batches.
-GrpcArguments TunedArguments() {
-  return {{GRPC_ARG_MINIMAL_STACK, 1},
-          {GRPC_ARG_ENABLE_RETRIES, 0},
-          {GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, 2 * kFullBatchBytes}};
-}
-
-// A BatchEncoder writes the bytes of a RaftBatch, one message after the other. Its user therefore
-// needs only one raftpb::Message, and allocates nothing for each message.
-class BatchEncoder {
- public:
-  size_t bytes() const { return used_; }
-
-  void Add(const raftpb::Message& message) {
-    constexpr uint8_t kTag = RaftBatch::kMessagesFieldNumber << 3 | 2;  // 2: a length follows.
-    constexpr size_t kTagAndLengthBytesMax = 11;
-    // gRPC can hold the buffer of the last batch after its write has completed.
-    if (used_ == 0 && buffer_.use_count() > 1) buffer_ = std::make_shared<std::vector<uint8_t>>();
-    const size_t size = message.ByteSizeLong();
-    const size_t needed = used_ + kTagAndLengthBytesMax + size;
-    if (buffer_->size() < needed) buffer_->resize(needed);
-    uint8_t* out = buffer_->data() + used_;
-    *out++ = kTag;
-    out = google::protobuf::io::CodedOutputStream::WriteVarint64ToArray(size, out);
-    out = message.SerializeWithCachedSizesToArray(out);
-    used_ = static_cast<size_t>(out - buffer_->data());
-  }
-
-  // Returns the batch without copying it, and begins the next one.
-  grpc::ByteBuffer Take() {
-    const auto release = [](void* owner) { delete static_cast<SharedBuffer*>(owner); };
-    const grpc::Slice slice(buffer_->data(), used_, release, new SharedBuffer(buffer_));
-    used_ = 0;
-    return grpc::ByteBuffer(&slice, 1);
-  }
-
- private:
-  using SharedBuffer = std::shared_ptr<std::vector<uint8_t>>;
-
-  SharedBuffer buffer_ = std::make_shared<std::vector<uint8_t>>();
-  size_t used_ = 0;
-};
-
-// Parses `message` into `batch`, which keeps the memory of its earlier messages.
-bool Parse(grpc::ByteBuffer* message, RaftBatch* batch) {
-  return grpc::SerializationTraits<RaftBatch>::Deserialize(message, batch).ok();
-}
 
 class BatchLeader : public AsyncLeader {
  public:
@@ -98,7 +40,7 @@ class BatchLeader : public AsyncLeader {
   }
 
   void Decode(int follower, grpc::ByteBuffer* message) override ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_) {
-    if (!Parse(message, &responses_)) fail_("a follower sent an invalid batch");
+    if (!ParseBatch(message, &responses_)) fail_("a follower sent an invalid batch");
     for (const raftpb::Message& response : responses_.messages()) {
       Acknowledge(follower, response.index());
     }
@@ -117,7 +59,7 @@ class BatchFollower : public AsyncFollower {
 
  private:
   void Decode(grpc::ByteBuffer* message) override {
-    if (!Parse(message, &appends_)) fail_("the leader sent an invalid batch");
+    if (!ParseBatch(message, &appends_)) fail_("the leader sent an invalid batch");
     for (const raftpb::Message& append : appends_.messages()) {
       OnVerdict(Receive(append, &follower_));
     }

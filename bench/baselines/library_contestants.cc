@@ -17,6 +17,9 @@ std::vector<Contestant> LibraryContestants() {
        false, MakeLibraftLeader, MakeLibraftFollower},
       {"grpc_batch", "gRPC stream with all ready raftpb messages in each write", false, false,
        false, false, MakeBatchLeader, MakeBatchFollower},
+      {"grpc_batch_network", "the Ready loop of hawser_network over the streams of grpc_batch",
+       false, true, true, false, MakeReadyLeader<MakeBatchNetwork>,
+       MakeReadyFollower<MakeBatchNetwork>},
   };
 }
 

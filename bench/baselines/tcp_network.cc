@@ -1,6 +1,7 @@
 // The network of contestant tcp_network, which a careful author of a Raft would write: a connection
-// to each peer, protobuf messages behind their lengths, and no thread of its own. One system call
-// sends a Ready to a peer, also with TLS, and one reads all that has arrived.
+// for each thread and peer, protobuf messages behind their lengths and groups, and no thread of its
+// own. One system call sends all Readies to a peer, also with TLS, and one reads all that has
+// arrived.
 
 #include <unistd.h>
 
@@ -21,15 +22,18 @@ namespace {
 // Carries messages to and from one peer.
 class ProtobufConnection {
  public:
-  explicit ProtobufConnection(std::unique_ptr<TcpStream> stream) : stream_(std::move(stream)) {}
+  ProtobufConnection(std::unique_ptr<TcpStream> stream, int thread, bool has_groups)
+      : stream_(std::move(stream)),
+        thread_(thread),
+        head_bytes_(has_groups ? sizeof(Head) : sizeof(Head::size)) {}
 
-  void Add(const raftpb::Message& message) {
-    const auto size = static_cast<Length>(message.ByteSizeLong());
-    const size_t end = added_bytes_ + sizeof(size) + size;
+  void Add(uint64_t group, const raftpb::Message& message) {
+    const Head head = {static_cast<uint32_t>(message.ByteSizeLong()), static_cast<uint32_t>(group)};
+    const size_t end = added_bytes_ + head_bytes_ + head.size;
     if (added_.size() < end) added_.resize(2 * end);
     uint8_t* const begin = added_.data() + std::exchange(added_bytes_, end);
-    std::memcpy(begin, &size, sizeof(size));
-    message.SerializeWithCachedSizesToArray(begin + sizeof(size));
+    std::memcpy(begin, &head, head_bytes_);
+    message.SerializeWithCachedSizesToArray(begin + head_bytes_);
   }
 
   // Sends as much as the socket takes. Returns false if the connection was closed.
@@ -53,23 +57,31 @@ class ProtobufConnection {
   }
 
  private:
-  using Length = uint32_t;
+  // Precedes each message. A single group sends only the size.
+  struct Head {
+    uint32_t size;
+    uint32_t group;
+  };
 
   bool StepMessages(const ReadyNetwork::Step& step) {
-    for (InputBuffer& input = stream_->input(); input.unread().size() >= sizeof(Length);) {
+    for (InputBuffer& input = stream_->input(); input.unread().size() >= head_bytes_;) {
       const absl::string_view bytes = input.unread();
-      Length size = 0;
-      std::memcpy(&size, bytes.data(), sizeof(size));
-      if (bytes.size() - sizeof(size) < size) break;
-      raftpb::Message message;  // A Raft keeps its messages, so this one cannot be used again.
-      if (!message.ParseFromArray(&bytes[sizeof(size)], static_cast<int>(size))) return false;
-      input.Consume(sizeof(size) + size);
-      step(message);
+      Head head = {};
+      std::memcpy(&head, bytes.data(), head_bytes_);
+      if (bytes.size() - head_bytes_ < head.size) break;
+      if (!received_.ParseFromArray(bytes.data() + head_bytes_, static_cast<int>(head.size))) {
+        return false;
+      }
+      input.Consume(head_bytes_ + head.size);
+      step(thread_, head.group, received_);
     }
     return true;
   }
 
   std::unique_ptr<TcpStream> stream_;
+  int thread_;
+  size_t head_bytes_;
+  raftpb::Message received_;  // Keeps the memory of its entries for the next message.
   std::vector<uint8_t> added_;
   size_t added_bytes_ = 0;
   std::vector<uint8_t> sending_;  // The stream's output refers to it.
@@ -81,7 +93,7 @@ class TcpNetwork : public ReadyNetwork {
       : setup_(setup),
         step_(std::move(step)),
         fail_(std::move(fail)),
-        epoll_(setup.workload().spin()) {}
+        threads_(ThreadsOf(setup.workload())) {}
 
   ~TcpNetwork() override {
     if (listener_ >= 0) close(listener_);
@@ -89,8 +101,10 @@ class TcpNetwork : public ReadyNetwork {
 
   absl::Status Connect(const std::vector<std::string>& followers) override {
     absl::Status status;
-    for (const std::string& address : followers) {
-      if (status.ok()) status = Open(ConnectTcp(address), StreamEnd::kConnecting);
+    for (int thread = 0; thread < ThreadsOf(setup_.workload()); ++thread) {
+      for (const std::string& address : followers) {
+        if (status.ok()) status = Open(thread, ConnectTcp(address), StreamEnd::kConnecting);
+      }
     }
     return status;
   }
@@ -99,42 +113,59 @@ class TcpNetwork : public ReadyNetwork {
     absl::StatusOr<int> listener = ListenTcp(HostPort(host, 0));
     if (!listener.ok()) return listener;
     listener_ = *listener;
-    epoll_.Add(listener_, kListenerTag);
+    threads_[0].epoll.Add(listener_, kListenerTag);
     return PortOf(listener_);
   }
 
-  void Send(std::vector<raftpb::Message>* messages) override {
-    for (const raftpb::Message& message : *messages) {
-      peers_[leads() ? message.to() - FollowerNode(0) : 0].Add(message);
+  void Send(int thread, absl::Span<Ready> readies) override {
+    std::vector<ProtobufConnection>& peers = threads_[thread].peers;
+    for (const auto& [group, messages] : readies) {
+      for (const raftpb::Message& message : messages) {
+        peers[leads() ? message.to() - FollowerNode(0) : 0].Add(group, message);
+      }
     }
-    for (ProtobufConnection& peer : peers_) ExpectOpen(peer.Flush());
+    for (ProtobufConnection& peer : peers) ExpectOpen(peer.Flush());
   }
 
-  void Deliver(int64_t deadline_ns) override {
-    if (deadline_ns != kNoDeadline) epoll_.WakeAt(deadline_ns);
-    for (const epoll_event& event : epoll_.Wait()) {
+  void Deliver(int thread, int64_t deadline_ns) override {
+    Thread& own = threads_[thread];
+    if (deadline_ns != kNoDeadline) own.epoll.WakeAt(deadline_ns);
+    for (const epoll_event& event : own.epoll.Wait()) {
       if (event.data.u32 == kListenerTag) {
-        const absl::Status status = Open(AcceptTcp(listener_), StreamEnd::kAccepting);
-        if (!status.ok()) fail_(std::string(status.message()));
+        if (own.peers.empty()) Accept(thread);
       } else if (event.data.u32 != EpollSet::kWakeTag) {
-        ExpectOpen(peers_[event.data.u32].OnEvents(event.events, step_));
+        ExpectOpen(own.peers[event.data.u32].OnEvents(event.events, step_));
       }
     }
   }
 
-  void Wake() override { epoll_.Wake(); }
+  void Wake(int thread) override { threads_[thread].epoll.Wake(); }
 
  private:
   static constexpr uint32_t kListenerTag = kMaxFollowers;
 
+  struct alignas(64) Thread {
+    EpollSet epoll{/*spin=*/false};
+    std::vector<ProtobufConnection> peers;
+  };
+
   bool leads() const { return setup_.node() == kLeaderNode; }
 
-  absl::Status Open(const absl::StatusOr<int>& fd, StreamEnd end) {
+  // The leader connects in the order of its threads, so the next thread gets the next connection.
+  void Accept(int thread) {
+    const absl::Status status = Open(thread, AcceptTcp(listener_), StreamEnd::kAccepting);
+    if (!status.ok()) fail_(std::string(status.message()));
+    const size_t next = static_cast<size_t>(thread) + 1;
+    if (next < threads_.size()) threads_[next].epoll.Add(listener_, kListenerTag);
+  }
+
+  absl::Status Open(int thread, const absl::StatusOr<int>& fd, StreamEnd end) {
     if (!fd.ok()) return fd.status();
     absl::StatusOr<std::unique_ptr<TcpStream>> stream = OpenStream(*fd, setup_, end);
     if (!stream.ok()) return stream.status();
-    epoll_.Add(*fd, static_cast<uint32_t>(peers_.size()));
-    peers_.emplace_back(*std::move(stream));
+    Thread& own = threads_[thread];
+    own.epoll.Add(*fd, static_cast<uint32_t>(own.peers.size()));
+    own.peers.emplace_back(*std::move(stream), thread, setup_.workload().groups() > 1);
     return absl::OkStatus();
   }
 
@@ -146,9 +177,8 @@ class TcpNetwork : public ReadyNetwork {
   const Setup setup_;
   const Step step_;
   const FailFn fail_;
-  EpollSet epoll_;
   int listener_ = -1;
-  std::vector<ProtobufConnection> peers_;
+  std::vector<Thread> threads_;
 };
 
 }  // namespace

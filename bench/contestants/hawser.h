@@ -10,7 +10,8 @@
 // ones are copied into a frame. hawser_rdma: The same as hawser, but over RDMA instead of gRPC.
 // hawser_thread and hawser_rdma_thread: A RaftThread runs the logic of leader and follower.
 // hawser_shared and hawser_rdma_shared: The member's thread runs that logic, and waits in Poll() in
-// LoopMode::kShared. hawser_network and hawser_rdma_network: A Ready loop uses RaftNetwork.
+// LoopMode::kShared. hawser_network and hawser_rdma_network: A Ready loop uses RaftNetwork, or
+// RaftGroups if there are several groups.
 
 #include <memory>
 

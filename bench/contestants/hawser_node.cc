@@ -137,6 +137,11 @@ void HawserNode::Stop() {
   if (transport_ != nullptr) transport_->Stop(kStopPatience);
 }
 
+void HawserNode::Detach() {
+  Stop();
+  transport_ = nullptr;
+}
+
 void HawserNode::PollUntil(const std::function<bool()>& done) {
   const absl::Time deadline =
       setup_.workload().spin() ? absl::InfinitePast() : absl::InfiniteFuture();

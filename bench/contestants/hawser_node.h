@@ -42,6 +42,8 @@ class HawserNode {
   absl::StatusOr<Options> MakeOptions() const;
   absl::StatusOr<int> Attach(Transport* started);
   void Stop();
+  // Stops an attached transport, which the caller may then destroy.
+  void Detach();
 
   // Adds a peer and restricts its stream to the kind of link.
   absl::Status AddPeer(uint64_t node, std::vector<std::string> addresses);

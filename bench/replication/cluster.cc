@@ -78,6 +78,7 @@ absl::StatusOr<std::unique_ptr<Cluster>> Cluster::Start(const ClusterPlan& plan,
   Setup setup;
   setup.set_version(kProtocolVersion);
   *setup.mutable_workload() = workload;
+  setup.set_leader_has_records(!workload.records().empty());
   setup.set_count_system_calls(plan.count_system_calls);
   std::vector<std::string> followers;
   for (int i = 1; i <= workload.followers(); ++i) {

@@ -4,7 +4,7 @@
 
 namespace hawser::bench {
 
-void LeaderSide::RunPhase(const PhaseGoal& goal, ReplicaLeader* leader) {
+Measurement LeaderSide::RunPhase(const PhaseGoal& goal, ReplicaLeader* leader) {
   {
     MutexLock lock(&mu_);
     leader_ = leader;
@@ -12,6 +12,8 @@ void LeaderSide::RunPhase(const PhaseGoal& goal, ReplicaLeader* leader) {
     SendWhatIsReady();
   }
   WaitUntilIdle();
+  MutexLock lock(&mu_);
+  return leader_->Result();
 }
 
 int64_t LeaderSide::AppendDue() {

@@ -45,8 +45,9 @@ class LeaderSide {
   // messages can flow in both directions.
   virtual absl::Status Connect(const std::vector<std::string>& followers) = 0;
 
-  // Replicates entries until the goal is reached and leader->Idle() is true.
-  void RunPhase(const PhaseGoal& goal, ReplicaLeader* leader) ABSL_LOCKS_EXCLUDED(mu_);
+  // Replicates entries until the goal is reached and leader->Idle() is true. Returns the result.
+  virtual Measurement RunPhase(const PhaseGoal& goal, ReplicaLeader* leader)
+      ABSL_LOCKS_EXCLUDED(mu_);
 
   // Appends and sends the entries that are due in an open loop. Returns when the next ones are due,
   // or 0 outside of a phase.

@@ -18,7 +18,7 @@ namespace hawser::bench {
 // 64 MiB, is overwritten from the beginning when it is full, and has no name. It is in the
 // directory for temporary files ($TMPDIR or /tmp).
 //
-// There is one per follower process. It owns the file.
+// There is one per ReplicaFollower. It owns the file.
 //
 // Threads: not thread-safe, except that one other thread may call Sync().
 class FollowerStorage {

@@ -90,12 +90,12 @@ class Pacer {
 Measurement RunPhase(const PhaseGoal& goal, const Workload& workload, LeaderSide* side,
                      ReplicaLeader* leader) {
   const uint64_t drops_before = side->drops();
+  Measurement measurement;
   {
     absl::optional<Pacer> pacer;
     if (workload.rate() > 0 && !AppendsOnMemberThread(workload)) pacer.emplace(side);
-    side->RunPhase(goal, leader);
+    measurement = side->RunPhase(goal, leader);
   }
-  Measurement measurement = leader->Result();
   measurement.mutable_metrics()->set_drops(static_cast<double>(side->drops() - drops_before));
   side->TakeWaits(&measurement);
   return measurement;

@@ -14,7 +14,7 @@
 namespace hawser::bench {
 
 // Increase this number when the meaning of a message between coordinator and members changes.
-inline constexpr int kProtocolVersion = 3;
+inline constexpr int kProtocolVersion = 4;
 
 // Runs a member until it is stopped, and returns the exit status of the process.
 int RunMember();

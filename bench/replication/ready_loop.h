@@ -3,9 +3,10 @@
 
 // Members that use their network as a port of etcd-raft does.
 //
-// The member's thread waits in Deliver, steps each message, and then sends those of its Ready
-// together. The leader makes a protobuf message with a copy of the data for each append and
-// follower, and a follower makes one for each response.
+// Each thread of a member waits in Deliver, steps each message, and then sends the Readies of its
+// groups together. The leader makes a protobuf message with a copy of the data for each append and
+// follower, and a follower makes one for each response. Groups and threads are numbered from 0, and
+// a group belongs to the thread `group % threads` on all members.
 
 #include <cstdint>
 #include <functional>
@@ -16,15 +17,22 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "absl/types/span.h"
 #include "bench/replication/contestant.h"
 #include "raftpb/hawser_raftpb.pb.h"
 
 namespace hawser::bench {
 
-// The network of one member. Threads: the member's thread, except for Wake() and TakeDeparture().
+// The network of one member.
+//
+// Threads: only `thread` calls Send() and Deliver() with its number. Any thread may call
+// TakeDeparture(), and Wake() once for each thread. The member's thread calls the other methods.
 class ReadyNetwork {
  public:
-  using Step = std::function<void(const raftpb::Message&)>;
+  // The network can use the same object for the next message.
+  using Step = std::function<void(int thread, uint64_t group, const raftpb::Message&)>;
+  // A group and its messages.
+  using Ready = std::pair<uint64_t, std::vector<raftpb::Message>>;
 
   // The deadline of a Deliver that only a message or Wake() ends.
   static constexpr int64_t kNoDeadline = INT64_MAX;
@@ -36,11 +44,11 @@ class ReadyNetwork {
   virtual absl::StatusOr<int> Listen(const std::string& host) = 0;
   virtual std::string TakeDeparture() { return ""; }
 
-  // Sends the messages of a Ready without blocking. May move from them.
-  virtual void Send(std::vector<raftpb::Message>* messages) = 0;
-  // Steps all messages that have arrived. Waits for one until NowNs() reaches `deadline_ns`.
-  virtual void Deliver(int64_t deadline_ns) = 0;
-  virtual void Wake() = 0;
+  // Sends the messages of `readies` without blocking. May move from them.
+  virtual void Send(int thread, absl::Span<Ready> readies) = 0;
+  // Steps the messages that have arrived. Waits for one until NowNs() reaches `deadline_ns`.
+  virtual void Deliver(int thread, int64_t deadline_ns) = 0;
+  virtual void Wake(int thread) = 0;
 };
 
 using MakeReadyNetwork = std::unique_ptr<ReadyNetwork> (*)(const Setup& setup,

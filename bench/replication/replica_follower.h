@@ -18,7 +18,7 @@ namespace hawser::bench {
 // A ReplicaFollower checks that appends arrive completely and in order, stores their entries as the
 // workload demands, and decides which appends need a response.
 //
-// There is one per follower process.
+// There is one per follower process, or per thread of a Ready loop.
 //
 // Threads: not thread-safe, except that Sync() may be called by one other thread.
 class ReplicaFollower {
@@ -39,6 +39,9 @@ class ReplicaFollower {
         merges_(MergesRuns(workload)),
         syncs_(workload.storage() == SYNCED),
         storage_(workload.storage()) {}
+
+  // Turns to the log of another group, which ends at `last_index`.
+  void ContinueLog(uint64_t last_index) { last_index_ = last_index; }
 
   // Begins a MsgApp whose index, that of the entry before its first one, is `previous_index`. Call
   // OnEntry() for each of its entries, then EndAppend(). If the contestant merges runs, the append

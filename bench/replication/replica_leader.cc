@@ -137,19 +137,29 @@ bool ReplicaLeader::Idle() const {
   return true;
 }
 
-Measurement ReplicaLeader::Result() const {
+Measurement ReplicaLeader::CombinedResult(absl::Span<const ReplicaLeader* const> leaders) {
+  int64_t begin_ns = leaders.front()->begin_ns_;
+  int64_t end_ns = begin_ns;
+  uint64_t appended = 0;
+  LatencyHistogram latencies;
+  for (const ReplicaLeader* const leader : leaders) {
+    begin_ns = std::min(begin_ns, leader->begin_ns_);
+    end_ns = std::max(end_ns, leader->end_ns_);
+    appended += leader->last_index_ + 1 - leader->first_of_phase_;
+    latencies.Add(leader->latencies_);
+  }
   const auto us = [](int64_t ns) { return static_cast<double>(ns) / 1e3; };
   Measurement result;
-  result.set_seconds(static_cast<double>(end_ns_ - begin_ns_) / 1e9);
-  result.set_committed(static_cast<double>(latencies_.count()));
-  result.set_appended(static_cast<double>(last_index_ + 1 - first_of_phase_));
+  result.set_seconds(static_cast<double>(end_ns - begin_ns) / 1e9);
+  result.set_committed(static_cast<double>(latencies.count()));
+  result.set_appended(static_cast<double>(appended));
   Metrics* const metrics = result.mutable_metrics();
-  metrics->set_p50_us(us(latencies_.PercentileNs(50)));
-  metrics->set_p90_us(us(latencies_.PercentileNs(90)));
-  metrics->set_p99_us(us(latencies_.PercentileNs(99)));
-  metrics->set_p999_us(us(latencies_.PercentileNs(99.9)));
-  metrics->set_max_us(us(latencies_.max_ns()));
-  for (const auto& [upper_ns, count] : latencies_.Buckets()) {
+  metrics->set_p50_us(us(latencies.PercentileNs(50)));
+  metrics->set_p90_us(us(latencies.PercentileNs(90)));
+  metrics->set_p99_us(us(latencies.PercentileNs(99)));
+  metrics->set_p999_us(us(latencies.PercentileNs(99.9)));
+  metrics->set_max_us(us(latencies.max_ns()));
+  for (const auto& [upper_ns, count] : latencies.Buckets()) {
     LatencyBucket* const bucket = result.add_latencies();
     bucket->set_up_to_us(us(upper_ns));
     bucket->set_count(static_cast<uint32_t>(count));

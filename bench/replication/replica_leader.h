@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "absl/types/span.h"
 #include "bench/support/latency_histogram.h"
 #include "bench/support/workload.h"
 
@@ -31,8 +32,9 @@ struct AppendRange {
 // followers that acknowledged it by a MsgAppResp. A ReplicaLeader stores indexes and times, but no
 // entries.
 //
-// There is one per leader process. It lives through all phases, and indexes continue from phase to
-// phase. It does no I/O, reads no clock, and does not allocate memory after construction.
+// There is one per leader process, or per thread of a Ready loop. It lives through all phases, and
+// indexes continue from phase to phase. It does no I/O, reads no clock, and does not allocate
+// memory during a phase.
 //
 // Threads: not thread-safe.
 // Invariant: neither the committed index nor an index sent to a follower exceeds the last index.
@@ -65,7 +67,9 @@ class ReplicaLeader {
   bool Idle() const;
 
   // Returns the duration, the number of entries and the latencies of the last phase.
-  Measurement Result() const;
+  Measurement Result() const { return CombinedResult({this}); }
+  // Returns the result of leaders that have run their last phases side by side.
+  static Measurement CombinedResult(absl::Span<const ReplicaLeader* const> leaders);
 
   int followers() const { return followers_; }
   int entries_per_message() const { return static_cast<int>(entries_per_message_); }

@@ -103,7 +103,11 @@ ABSL_FLAG(bool, registered_memory, false,
 ABSL_FLAG(int, entries_per_message, 1, "entries per append message");
 ABSL_FLAG(int, ack_every, 1, "a follower responds to every k-th message");
 ABSL_FLAG(int, groups, 1,
-          "number of Raft groups over which Hawser's contestants distribute the log");
+          "number of Raft groups over which the log is distributed, by Hawser's contestants and by "
+          "those whose names end with _network. With several, hawser_network uses RaftGroups");
+ABSL_FLAG(int, threads, 1,
+          "number of threads of each member, which share the groups and the depth or rate; only "
+          "for contestants whose names end with _network");
 ABSL_FLAG(
     std::string, record, "",
     "directory for recordings of the links of Hawser's leaders (docs/troubleshooting.md); times "
@@ -152,6 +156,7 @@ ReplicateFlags ReadFlags() {
   flags.entries_per_message = absl::GetFlag(FLAGS_entries_per_message);
   flags.ack_every = absl::GetFlag(FLAGS_ack_every);
   flags.groups = absl::GetFlag(FLAGS_groups);
+  flags.threads = absl::GetFlag(FLAGS_threads);
   flags.admin_address = absl::GetFlag(FLAGS_admin_address);
   flags.tls = absl::GetFlag(FLAGS_tls);
   flags.count_system_calls = absl::GetFlag(FLAGS_count_system_calls);

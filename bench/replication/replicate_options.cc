@@ -23,6 +23,7 @@ constexpr double kMaxSeconds = 3600;
 constexpr int64_t kMaxEntries = int64_t{1'000'000'000};
 // The number of groups for which a stream keeps codec state.
 constexpr int kMaxGroups = 16384;
+constexpr int kMaxThreads = 64;
 constexpr int64_t kMaxRate = 100'000'000;
 // The warm-up phase takes 1 / kWarmUpPart of the measured time, but at least kMinWarmUpSeconds.
 constexpr int kWarmUpPart = 5;
@@ -65,6 +66,34 @@ absl::Status CheckAdminAddress(absl::string_view address) {
       "--admin_address must be 127.0.0.1 with a port below 65000, for example 127.0.0.1:7101"));
 }
 
+absl::Status CheckThreads(const ReplicateFlags& flags) {
+  if (absl::Status s = CheckRange("threads", flags.threads, 1, kMaxThreads); !s.ok()) return s;
+  if (flags.threads > flags.groups) {
+    return absl::InvalidArgumentError(absl::StrCat("--threads=", flags.threads,
+                                                   " is more than --groups=", flags.groups,
+                                                   ": each thread needs a group"));
+  }
+  if (flags.threads == 1 || flags.ack_every == 1) return absl::OkStatus();
+  return absl::InvalidArgumentError("--threads cannot be combined with --ack_every");
+}
+
+// Returns an error if a contestant cannot run with the threads, groups or load of these flags.
+absl::Status CheckLoop(absl::string_view name, const ReplicateFlags& flags) {
+  if (flags.threads > 1 && !HasReadyLoop(name)) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("--threads: contestant ", name, " has no Ready loop"));
+  }
+  if (flags.groups > 1 && flags.ack_every > 1 && HasReadyLoop(name)) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "--ack_every: contestant ", name, " must respond to each message of several groups"));
+  }
+  if (!flags.rate.empty() && name == "grpc_batch_network") {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "--rate: contestant ", name, " would append late, because gRPC waits whole milliseconds"));
+  }
+  return absl::OkStatus();
+}
+
 // Returns an error if a contestant cannot run with these flags.
 absl::Status CheckAbilities(const Contestant& contestant, const ReplicateFlags& flags,
                             const Machine& machine) {
@@ -94,7 +123,7 @@ absl::Status CheckAbilities(const Contestant& contestant, const ReplicateFlags& 
         absl::StrCat("contestant ", contestant.name, ": ", flags.hosts[0], why,
                      "\nTo emulate a card: hawser-card run DIRECTORY hawser-bench ..."));
   }
-  return absl::OkStatus();
+  return CheckLoop(contestant.name, flags);
 }
 
 // Returns the contestants with the given names, or all that can run if there are no names.
@@ -186,8 +215,9 @@ absl::StatusOr<std::vector<Load>> ParseLoads(const ReplicateFlags& flags, bool* 
     return loads;
   }
   const bool closed = flags.rate.empty();
+  const int depth_max = flags.groups > 1 ? kMaxDepthOfGroups : kMaxDepth;
   absl::StatusOr<std::vector<int64_t>> numbers = closed
-                                                     ? ParseList("depth", flags.depth, 1, kMaxDepth)
+                                                     ? ParseList("depth", flags.depth, 1, depth_max)
                                                      : ParseList("rate", flags.rate, 1, kMaxRate);
   if (!numbers.ok()) return numbers.status();
   for (const int64_t number : *numbers) {
@@ -198,6 +228,11 @@ absl::StatusOr<std::vector<Load>> ParseLoads(const ReplicateFlags& flags, bool* 
 }
 
 absl::Status CheckWorkload(const Workload& workload) {
+  if (workload.depth() > kMaxDepth && !HasReadyLoop(workload.contestant())) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "--depth=", workload.depth(), " is more than the ", kMaxDepth, " of contestant ",
+        workload.contestant(), ": choose contestants whose names end with _network"));
+  }
   if (workload.entries_per_message() > workload.depth()) {
     return absl::InvalidArgumentError(absl::StrCat(
         "--entries_per_message=", workload.entries_per_message(), " is more than --depth=",
@@ -236,6 +271,7 @@ absl::Status ParseWorkloads(const ReplicateFlags& flags, const Machine& machine,
   workload.set_entries_per_message(flags.entries_per_message);
   workload.set_ack_every(flags.ack_every);
   workload.set_groups(flags.groups);
+  workload.set_threads(flags.threads);
   workload.set_storage(*storage);
   workload.set_records(flags.records);
   workload.set_registered_memory(flags.registered_memory);
@@ -249,9 +285,9 @@ absl::Status ParseWorkloads(const ReplicateFlags& flags, const Machine& machine,
       workload.set_max_entry_bytes(static_cast<uint32_t>(most));
       workload.set_depth(load.depth);
       workload.set_rate(load.rate);
-      if (absl::Status status = CheckWorkload(workload); !status.ok()) return status;
       for (const Contestant* contestant : *contestants) {
         workload.set_contestant(contestant->name);
+        if (absl::Status status = CheckWorkload(workload); !status.ok()) return status;
         workload.set_spin(options->placement == Placement::kSpin && contestant->can_spin);
         workload.set_emulated(contestant->needs_rdma && machine.has_emulated_card);
         options->workloads.push_back(workload);
@@ -319,6 +355,7 @@ absl::StatusOr<ReplicateOptions> ParseReplicateOptions(const ReplicateFlags& fla
   status.Update(CheckRange("entries_per_message", flags.entries_per_message, 1, kMaxDepth));
   status.Update(CheckRange("ack_every", flags.ack_every, 1, kMaxDepth));
   status.Update(CheckRange("groups", flags.groups, 1, kMaxGroups));
+  status.Update(CheckThreads(flags));
   status.Update(CheckAdminAddress(flags.admin_address));
   status.Update(CheckRange("timeout_seconds", flags.timeout_seconds, 1.0, 2 * kMaxSeconds));
   if (!status.ok()) return status;

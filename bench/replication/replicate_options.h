@@ -40,6 +40,7 @@ struct ReplicateFlags {
   int entries_per_message = 1;
   int ack_every = 1;
   int groups = 1;
+  int threads = 1;
   std::string admin_address;
   bool tls = false;
   bool count_system_calls = false;

@@ -11,6 +11,7 @@
 #include "bench/report/summary.h"
 #include "bench/report/table.h"
 #include "bench/support/placement.h"
+#include "bench/support/workload.h"
 
 namespace hawser::bench {
 namespace {
@@ -178,6 +179,10 @@ std::string FormatHeader(const Results& run, const Workload& workload) {
         workload.ack_every() == 1 ? std::string("message")
                                   : absl::StrCat(workload.ack_every(), " messages"),
         "\n");
+  }
+  if (workload.groups() > 1) {
+    absl::StrAppend(&header, "  groups     ", workload.groups(), ", on ", ThreadsOf(workload),
+                    ThreadsOf(workload) == 1 ? " thread\n" : " threads\n");
   }
   absl::StrAppend(&header, "  measured   ", GoalText(run.goal()), " after a warm-up, ",
                   run.rounds(), " rounds\n");

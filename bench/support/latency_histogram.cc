@@ -37,6 +37,12 @@ void LatencyHistogram::Record(int64_t latency_ns) {
   ++buckets_[BucketOf(std::min(static_cast<uint64_t>(ns), kLargestNs))];
 }
 
+void LatencyHistogram::Add(const LatencyHistogram& other) {
+  for (size_t i = 0; i < buckets_.size(); ++i) buckets_[i] += other.buckets_[i];
+  count_ += other.count_;
+  max_ns_ = std::max(max_ns_, other.max_ns_);
+}
+
 void LatencyHistogram::Clear() {
   std::fill(buckets_.begin(), buckets_.end(), 0);
   count_ = 0;

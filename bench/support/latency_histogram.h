@@ -23,6 +23,9 @@ class LatencyHistogram {
   // Counts one latency. Negative values count as 0.
   void Record(int64_t latency_ns);
 
+  // Counts all latencies of `other`.
+  void Add(const LatencyHistogram& other);
+
   void Clear();
 
   uint64_t count() const { return count_; }

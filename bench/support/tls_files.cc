@@ -37,6 +37,7 @@ std::vector<Credentials> IssueCredentials(int followers) {
     const uint64_t node = i == 0 ? kLeaderNode : FollowerNode(i - 1);
     CertificateRequest request;
     request.uris = {absl::StrCat("hawser://", kClusterId, "/", node)};
+    request.dns = {kMemberHostName};
     request.valid_from_s = -kValidSeconds;
     request.valid_to_s = kValidSeconds;
     const IssuedCertificate issued = authority.Issue(request);

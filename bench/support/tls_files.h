@@ -13,6 +13,8 @@ namespace hawser::bench {
 
 // The cluster id in the certificates.
 inline constexpr char kClusterId[] = "bench";
+// The host name in all certificates, which gRPC's library checks.
+inline constexpr char kMemberHostName[] = "member.invalid";
 
 // Returns the credentials of a leader and its followers, signed by a CA that is created for this
 // purpose. The leader's credentials come first.

@@ -40,13 +40,11 @@ std::pair<std::string, std::string> SplitOption(absl::string_view option) {
   return absl::StrSplit(option, absl::MaxSplits('=', 1));
 }
 
-bool HasReadyLoop(const Workload& workload) {
-  return absl::EndsWith(workload.contestant(), "_network");
-}
+bool HasReadyLoop(absl::string_view contestant) { return absl::EndsWith(contestant, "_network"); }
 
 bool MergesRuns(const Workload& workload) {
   return workload.contestant() == "hawser_merged" || workload.contestant() == "tcp_merged" ||
-         (HasReadyLoop(workload) && workload.contestant() != "tcp_network");
+         (HasReadyLoop(workload.contestant()) && absl::StartsWith(workload.contestant(), "hawser"));
 }
 
 bool SharesLoop(const Workload& workload) {
@@ -54,8 +52,8 @@ bool SharesLoop(const Workload& workload) {
 }
 
 bool AppendsOnMemberThread(const Workload& workload) {
-  return workload.rate() > 0 &&
-         (workload.overview().loop_appends() || SharesLoop(workload) || HasReadyLoop(workload));
+  return workload.rate() > 0 && (workload.overview().loop_appends() || SharesLoop(workload) ||
+                                 HasReadyLoop(workload.contestant()));
 }
 
 size_t EntrySizes::Random(uint64_t index) const {

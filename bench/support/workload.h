@@ -3,6 +3,7 @@
 
 // Constants and functions that the leader and the followers of a measurement share.
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -19,6 +20,8 @@ inline constexpr size_t kMaxMessageBytes = size_t{2} << 20;
 // The maximum number of uncommitted entries. The responses to all of them must fit into HTTP/2's
 // initial window (64 KiB), because a follower that blocks while it sends a response stops reading.
 inline constexpr int kMaxDepth = 2048;
+// The maximum number of uncommitted entries of several groups in a Ready loop, which never blocks.
+inline constexpr int kMaxDepthOfGroups = 65536;
 inline constexpr int kMaxFollowers = 8;
 
 // The leader is node 1. Follower i, counted from 0, is node i + 2.
@@ -32,8 +35,16 @@ inline constexpr uint64_t kTerm = 1;
 // follower waited for more messages than the leader can send, both would wait forever.
 int EffectiveAckEvery(const Workload& workload);
 
-// Returns true if the members of the workload's contestant are those of ready_loop.h.
-bool HasReadyLoop(const Workload& workload);
+// Returns the number of threads on which each member runs a Ready loop.
+inline int ThreadsOf(const Workload& workload) { return std::max(1, workload.threads()); }
+
+// Returns how many of `total` things fall to `thread` if they are dealt to the threads in turn.
+inline int ShareOf(int total, int thread, int threads) {
+  return total / threads + (thread < total % threads ? 1 : 0);
+}
+
+// Returns true if the members of `contestant` are those of ready_loop.h.
+bool HasReadyLoop(absl::string_view contestant);
 
 // Returns true if the followers of the workload's contestant can get several appends as one.
 bool MergesRuns(const Workload& workload);

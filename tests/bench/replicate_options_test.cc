@@ -85,6 +85,22 @@ TEST(ReplicateOptionsTest, NumberOutOfRangeIsNamedInTheError) {
   EXPECT_THAT(ErrorFor([](auto* f) { f->entry_bytes = {"0"}; }), HasSubstr("--entry_bytes=0"));
 }
 
+TEST(ReplicateOptionsTest, ThreadsNeedGroupsAndAReadyLoop) {
+  EXPECT_THAT(ErrorFor([](auto* f) { f->threads = 0; }), HasSubstr("use a value from 1 to 64"));
+  EXPECT_THAT(ErrorFor([](auto* f) { f->threads = 2; }), HasSubstr("more than --groups=1"));
+  ReplicateFlags flags;
+  flags.groups = 10000;
+  flags.threads = 4;
+  flags.depth = {"10000"};
+  const absl::StatusOr<ReplicateOptions> options = ParseReplicateOptions(flags, kMachine);
+  ASSERT_TRUE(options.ok()) << options.status();
+  EXPECT_EQ(options->workloads.size(), 3u);
+  EXPECT_THAT(options->not_run, testing::Contains("--threads: contestant tcp has no Ready loop"));
+  flags.threads = 1;
+  EXPECT_THAT(std::string(ParseReplicateOptions(flags, kMachine).status().message()),
+              HasSubstr("--depth=10000 is more than the 2048 of contestant hawser"));
+}
+
 TEST(ReplicateOptionsTest, InvalidListIsNamedInTheError) {
   EXPECT_THAT(ErrorFor([](auto* f) { f->depth = {"1", "many"}; }), HasSubstr("'many'"));
   EXPECT_THAT(ErrorFor([](auto* f) { f->depth = {}; }), HasSubstr("--depth is empty"));
@@ -184,7 +200,7 @@ TEST(ReplicateOptionsTest, TlsRunsAllContestantsThatSupportItByDefault) {
   const absl::StatusOr<ReplicateOptions> options = ParseReplicateOptions(flags, kMachine);
   ASSERT_TRUE(options.ok()) << options.status();
   EXPECT_TRUE(options->tls);
-  EXPECT_EQ(options->workloads.size(), 3u * 10);
+  EXPECT_EQ(options->workloads.size(), 3u * 11);
   for (const Workload& workload : options->workloads) {
     EXPECT_TRUE(FindContestant(workload.contestant())->can_tls) << workload.contestant();
   }

@@ -22,7 +22,7 @@ STREAMDUMP = sys.argv.pop(1)
 
 MSG_APP = 3
 MSG_APP_RESP = 4
-PROTOCOL_VERSION = 3
+PROTOCOL_VERSION = 4
 SERVE_PORT = 7400
 
 
@@ -144,6 +144,21 @@ class ReplicateTest(unittest.TestCase):
             self.assertEqual([each["committed"] for each in results["measurements"]], [200] * 3)
             self.assertEqual(results["reference"], "tcp_network")
             self.assertEqual([each["p50_ratio"] > 0 for each in results["summary"]], [True] * 3)
+
+    def test_groups_on_several_threads_commit_over_each_network(self) -> None:
+        card = ("tools/packaging/bin/hawser-card", "run",
+                self.enterContext(tempfile.TemporaryDirectory()))
+        names = ["hawser_network", "hawser_rdma_network", "tcp_network"]
+        for load, expected in (("--depth=2,250", [*names, "grpc_batch_network"] * 2),
+                               ("--rate=5000", names)):
+            done, results, _ = self.run_to_json(
+                "--groups=100", "--threads=3", "--tls", load, "--entry_bytes=1-20000",
+                "--entries=500", "--rounds=1", "--options=rdma_silent_ms=0", launcher=card)
+            self.assertEqual([(each["workload"]["contestant"], each["committed"])
+                              for each in results["measurements"]],
+                             [(name, 500) for name in expected])
+        self.assertIn("groups     100, on 3 threads", done.stdout)
+        self.assertIn("Not run: --rate: contestant grpc_batch_network", done.stdout)
 
     def start_with_json(self, *arguments: str, launcher: tuple[str, ...] = ()
                         ) -> tuple["subprocess.Popen[str]", pathlib.Path]:
@@ -325,7 +340,7 @@ class ReplicateTest(unittest.TestCase):
     def test_appends_that_arrive_together_share_a_sync(self):
         for contestant in ("hawser", "hawser_poll", "tcp", "tcp_poll", "etcd", "libraft",
                            "grpc_batch", "hawser_c", "hawser_shared", "hawser_network",
-                           "tcp_network"):
+                           "tcp_network", "grpc_batch_network"):
             with self.subTest(contestant):
                 self.assertLess(self.syncs_per_entry(contestant, depth=32, entries=320), 0.5)
                 # No response is sent without a sync.
@@ -431,7 +446,7 @@ class ReplicateTest(unittest.TestCase):
         self.assertEqual({case["workload"]["contestant"] for case in results["summary"]},
                          {"tcp", "tcp_poll", "tcp_merged",
                           "hawser", "hawser_poll", "hawser_merged", "hawser_thread",
-                          "hawser_shared", "hawser_network", "tcp_network"})
+                          "hawser_shared", "hawser_network", "tcp_network", "grpc_batch_network"})
         self.assertTrue(results["tls"])
         self.assertEqual(os.listdir(directory), [], "the certificates must be removed")
 
