@@ -20,6 +20,9 @@ member that is counted. The members of the variants use:
   two calls
 - c, c_turn: the C interface with hawser_borrow, or with hawser_turn as Go and Rust do
 - network: RaftNetwork over gRPC; the counts include making and freeing the port's messages
+- groups: RaftGroups with 1,000 groups on two threads, otherwise as network; it must send bundles
+
+The rows of groups are not in the table. They must stay below LIMITS.
 """
 
 import os
@@ -40,6 +43,11 @@ from driver.certificates import Authority  # noqa: E402
 TOLERANCE = 0.01
 # Where the linker puts the code changes the count by a page or two.
 PAGES_MAX = 24
+# An entry is two appends and their responses at the leader, and one of each at a follower.
+LIMITS = {
+    "groups/256x1/leader": {"instructions": 6450, "atomics": 30.2, "mallocs": 5.5},
+    "groups/256x1/follower": {"instructions": 2550, "atomics": 9, "mallocs": 3.3},
+}
 WRITE = "bazel run --config=opt //tests/costs:costs_test -- --write"
 
 
@@ -64,13 +72,23 @@ def measure() -> list[Dump]:
                     "HAWSER_CARD": tempfile.mkdtemp(dir=scratch)}
             dumps += callgrind.count(program, variant, scratch, {**environment, **card})
         for variant in ("c++", "c", "c_turn", "thread", "other_thread", "tls", "shared",
-                        "network"):
+                        "network", "groups"):
             dumps += callgrind.count(program, variant, scratch, environment)
         return dumps
 
 
 def rows_of(dumps: list[Dump]) -> Table:
     return {dump.name: dump.row for dump in dumps}
+
+
+def without_limited(table: Table) -> Table:
+    return {name: row for name, row in table.items() if name not in LIMITS}
+
+
+def excesses(measured: Table) -> list[str]:
+    return [f"{name}: {column} {count:g} > {limits[column]:g}" for name, limits in LIMITS.items()
+            for column, count in zip(COLUMNS, measured[name], strict=True)
+            if count > limits.get(column, count)]
 
 
 def text_of(table: Table) -> str:
@@ -102,7 +120,8 @@ class CostsTest(unittest.TestCase):
         print(f"{text_of(measured)}pages of code in a follower's turn: {pages}")
         if not path.exists():
             self.skipTest(f"no table of costs for {path.stem}; this writes one: {WRITE}")
-        self.assertEqual([], differences(table_of(path.read_text()), measured),
+        self.assertEqual([], excesses(measured), "If the change is intended, raise LIMITS")
+        self.assertEqual([], differences(table_of(path.read_text()), without_limited(measured)),
                          f"If the change is intended, commit the result of: {WRITE}")
         self.assertLessEqual(pages, PAGES_MAX, "mark new functions of the turn ABSL_ATTRIBUTE_HOT")
 
@@ -121,6 +140,7 @@ class CostsTest(unittest.TestCase):
 if __name__ == "__main__":
     if sys.argv[1:] == ["--write"]:
         tree = Path(os.environ["BUILD_WORKSPACE_DIRECTORY"])
-        (tree / "tests/costs" / name_of_table()).write_text(text_of(rows_of(measure())))
+        text = text_of(without_limited(rows_of(measure())))
+        (tree / "tests/costs" / name_of_table()).write_text(text)
     else:
         installed.main("openssl", "readelf", "valgrind")

@@ -31,6 +31,7 @@ std::unique_ptr<Member> MakeMember(const std::string& variant, uint64_t id) {
   options.loop_mode = hawser::LoopMode::kPoll;
   options.link_policy = hawser::LinkPolicy::kGrpc;
   if (variant == "network") return MakeNetworkMember(options);
+  if (variant == "groups") return MakeGroupsMember(options);
   const bool other_thread = variant == "other_thread" || variant == "card_thread";
   if (variant == "thread" || other_thread) {
     options.loop_mode = hawser::LoopMode::kThread;
@@ -77,7 +78,11 @@ class Cluster {
     CALLGRIND_START_INSTRUMENTATION;
     for (Member* const counted : {leader_, members_.front()}) {
       const uint64_t before = leader_->log.committed;
+      const uint64_t bundles_before = counted->CountBundles();
       Run(rounds, counted);
+      const uint64_t bundles = counted->CountBundles() - bundles_before;
+      Check(variant != "groups" || bundles >= static_cast<uint64_t>(rounds),
+            "groups: there were fewer bundles than turns");
       const uint64_t entries = leader_->log.committed - before;
       Check(entries == rounds * depth, variant + ": the members were not in step");
       const std::string name = absl::StrCat(variant, "/", depth / batch, "x", batch, "/",
@@ -122,6 +127,7 @@ int main(int argc, char** argv) {
   lockstep::Check(argc == 2, "the argument is the name of a variant");
   lockstep::Cluster cluster(argv[1]);
   const auto count = [&] {
+    if (std::string(argv[1]) == "groups") return cluster.Count(argv[1], 256, 1);
     for (const auto& [depth, batch] : {std::pair{1, 1}, {256, 1}, {256, 16}}) {
       cluster.Count(argv[1], depth, batch);
     }

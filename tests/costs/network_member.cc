@@ -5,44 +5,10 @@
 #include "hawser/adapters/raft_network/raft_network.h"
 #include "tests/costs/counting.h"
 #include "tests/costs/member.h"
+#include "tests/costs/port_message.h"
 
 namespace lockstep {
 namespace {
-
-// The message of a port of etcd-raft that has plain structs.
-struct PortMessage {
-  struct Entry {
-    int type = 0;
-    uint64_t term = 0;
-    uint64_t index = 0;
-    std::vector<uint8_t> data;
-  };
-  struct ConfState {
-    std::vector<uint64_t> voters;
-  };
-  struct Metadata {
-    ConfState conf_state;
-    uint64_t index = 0;
-    uint64_t term = 0;
-  };
-  struct Snapshot {
-    std::vector<uint8_t> data;
-    Metadata metadata;
-  };
-
-  hawser::MessageType type = hawser::MessageType::kApp;
-  uint64_t to = 0;
-  uint64_t from = 0;
-  uint64_t term = 0;
-  uint64_t log_term = 0;
-  uint64_t index = 0;
-  std::vector<Entry> entries;
-  uint64_t commit = 0;
-  Snapshot snapshot;
-  bool reject = false;
-  uint64_t reject_hint = 0;
-  std::vector<uint8_t> context;
-};
 
 class NetworkMember : public Member {
  public:
@@ -62,7 +28,8 @@ class NetworkMember : public Member {
   }
 
   void Turn(bool counted) override {
-    if (log.committed == 0 && log.sent == 0 && last_ == 0) CountLinks();
+    if (log.committed == 0 && log.sent == 0 && last_ == 0)
+      links = CountGrpcLinks(network_.transport());
     const Counting counting(counted);
     network_.transport()->Poll(absl::InfinitePast());
     network_.Deliver();
@@ -73,21 +40,8 @@ class NetworkMember : public Member {
   }
 
  private:
-  void CountLinks() {
-    links = 0;
-    for (const hawser::PeerStatus& peer : network_.transport()->Describe().peers) {
-      if (peer.link == hawser::LinkKind::kGrpc) ++links;
-    }
-  }
-
   PortMessage& Add(hawser::MessageType type, uint64_t to, uint64_t index) {
-    PortMessage& message = ready_.emplace_back();
-    message.type = type;
-    message.to = to;
-    message.from = id_;
-    message.term = 1;
-    message.index = index;
-    return message;
+    return ready_.emplace_back(MakePortMessage(type, id_, to, index));
   }
 
   void AddAppend(uint64_t to) {
