@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/base/attributes.h"
 #include "absl/status/status.h"
 #include "adapters/raft_network/core/context.h"
 #include "adapters/raft_network/core/deliverer.h"
@@ -64,13 +65,15 @@ class Groups final : public RaftHandler, public BundleHandler {
 
   // --- The event loop calls these methods. ---
 
-  void OnMessage(NodeId from, GroupId group, const MessageView& view, Lease lease) override {
+  // As the library's only handler, it would be inlined into the decoder's loop, and slow that down.
+  ABSL_ATTRIBUTE_NOINLINE void OnMessage(NodeId from, GroupId group, const MessageView& view,
+                                         Lease lease) override {
     receiver_.OnMessage(from, group, view, &lease);
   }
   void OnBundle(NodeId from, absl::Span<const BundledHead> records, const Lease& lease) override {
     receiver_.OnBundle(from, records, lease);
   }
-  void AfterMessages() override { inboxes_.AnnounceMessages(); }
+  ABSL_ATTRIBUTE_NOINLINE void AfterMessages() override { inboxes_.AnnounceMessages(); }
   void OnUnreachable(NodeId node, const LossReport& report) override {
     receiver_.OnUnreachable(node, report);
   }
