@@ -9,6 +9,9 @@ NuRaft's own tests over Hawser, which takes about 20 minutes:
 
     bazel test --config=opt --test_timeout=3600 --test_env=HAWSER_NURAFT=/path/to/nuraft \\
         --test_env=HAWSER_NURAFT_SOURCE=/path/to/sources //tests/adapters/nuraft:nuraft_test
+
+Before NuRaft's commit 9200476, its test "state machine catch-up" can fail with any transport: an
+empty server elects itself before it is added, and then denies the pre-votes of the others.
 """
 
 import glob
