@@ -224,6 +224,87 @@ TEST_F(RaftBundlesTest, SenderHoldsBackWhatASlowThreadCouldNotKeep) {
   EXPECT_TRUE(a_.replicas[0].unreachable.empty());
 }
 
+TEST_F(RaftBundlesTest, DeposedLeaderGivesUpItsShareAlsoAfterAPreVote) {
+  Options options = WithLargeMessages(2);
+  options.memory_bytes_max = 64 * kMiB;
+  Begin(/*groups=*/2, /*threads=*/2, options);
+  for (const GroupId group : {0, 1}) {
+    a_.network.Send(group, AppendOf(0, 10));
+    Confirm(group, 1);
+  }
+  const auto campaign = [this](MessageType type) {
+    PlainMessage request = Plain(type, 2, 1);
+    ++request.term;
+    const size_t before = a_.replicas[1].messages.size();
+    b_->network.Send(1, request);
+    ASSERT_TRUE(DeliverUntil({&a_}, [&] { return a_.replicas[1].messages.size() > before; }));
+  };
+  campaign(MessageType::kPreVote);
+  a_.network.Send(1, AppendOf(1, 2 * kMiB));
+  campaign(MessageType::kVote);
+  for (uint64_t index = 1; index <= 50; ++index) a_.network.Send(0, AppendOf(index, kMiB));
+  ASSERT_TRUE(AwaitQuiet());
+  EXPECT_EQ(PeerOf(a_.network.transport(), 2).entries_acknowledged, 2 + 1 + 8);
+}
+
+TEST_F(RaftBundlesTest, HeartbeatsForTheOnlyThreadLeaveTheLeasesToAppendsWhileItHangs) {
+  constexpr GroupId kGroups = 100;
+  constexpr uint64_t kRounds = 300;
+  Options options = OptionsOf(2);
+  options.receive_window_bytes = options.leased_bytes_max = 2 * kMessageBytesMax;
+  Begin(kGroups, /*threads=*/1, options);
+  Readies heartbeats;
+  for (GroupId group = 0; group < kGroups; ++group) {
+    heartbeats[group] = {Plain(MessageType::kHeartbeat, 1, 2)};
+    heartbeats[group][0].context.assign(group % 2 * 50, 7);
+  }
+  for (uint64_t round = 1; round <= kRounds; ++round) {
+    a_.network.SendBatch(heartbeats);
+    if (round % 20 == 0) {
+      ASSERT_TRUE(AwaitQuiet());
+    }
+  }
+  EXPECT_GT(BundlesSent(), 0);
+  a_.network.Send(0, AppendOf(0, 1));
+  ASSERT_TRUE(AwaitQuiet());
+  EXPECT_LE(PeerOf(b_->network.transport(), 1).leased_bytes, options.leased_bytes_max);
+  b_->network.Deliver(0);
+  EXPECT_EQ(EntriesOf(b_->replicas[0]), 1);
+  ASSERT_EQ(b_->replicas[1].messages.size(), kRounds);
+  EXPECT_EQ(b_->replicas[1].messages.back().context, heartbeats[1][0].context);
+}
+
+TEST_F(RaftBundlesTest, DeliverInsideAStepLeavesTheNextRecordsToTheOuterCall) {
+  Begin(/*groups=*/2, /*threads=*/1);
+  b_->network.RemoveGroup(0);
+  Groups::Raft raft = b_->replicas[0].Callbacks();
+  raft.step = [this](const PlainMessage&) {
+    b_->network.Deliver(0);
+    EXPECT_TRUE(b_->replicas[1].messages.empty());
+  };
+  ASSERT_TRUE(b_->network.AddGroup(0, 0, raft).ok());
+  a_.network.SendBatch(Readies{{0, {AppendOf(0, 1)}}, {1, {AppendOf(5, 1)}}});
+  ASSERT_TRUE(a_.AwaitAcknowledged(2, 2));
+  b_->network.Deliver(0);
+  EXPECT_EQ(b_->replicas[1].messages.at(0).entries.at(0).data, std::vector<uint8_t>{5});
+}
+
+TEST_F(RaftBundlesTest, CallbackOfACallCanWaitInDeliver) {
+  Begin(/*groups=*/2, /*threads=*/1);
+  bool has_returned = false;
+  b_->network.transport()->Call(1, "missing", "", absl::InfiniteFuture(), [&](const CallResult&) {
+    for (uint64_t index = 0; index < 3; ++index) {
+      a_.network.SendBatch(Readies{{0, {AppendOf(index, 100)}}, {1, {AppendOf(index, 100)}}});
+      ASSERT_TRUE(DeliverUntil({b_.get()}, [&] { return EntriesOf(b_->replicas[1]) > index; }));
+    }
+    a_.network.SendBatch(Readies{{0, {AppendOf(3, 100)}}, {1, {AppendOf(3, 100)}}});
+    has_returned = AwaitQuiet();
+  });
+  ASSERT_TRUE(DeliverUntil({&a_, b_.get()}, [&] { return EntriesOf(b_->replicas[1]) == 4; }));
+  EXPECT_TRUE(has_returned);
+  EXPECT_EQ(b_->replicas[1].messages.back().entries.back().data, std::vector<uint8_t>(100, 3));
+}
+
 TEST_F(RaftBundlesTest, SmallMessagesForAThreadThatHangsDoNotUseUpTheLeases) {
   Options options = WithLargeMessages(2);
   options.leased_bytes_max = 4 * kMiB;

@@ -13,7 +13,8 @@ namespace hawser {
 class BundleHandler {
  public:
   // Like RaftHandler::OnMessage for each record. Only their heads were checked. `records` is valid
-  // during the call, and their bytes while a share of `lease` is kept.
+  // during the call, and their bytes while a share of `lease` is kept. If `lease` is empty,
+  // the handler must copy what it keeps.
   virtual void OnBundle(NodeId from, absl::Span<const BundledHead> records, const Lease& lease) = 0;
 
  protected:

@@ -37,7 +37,9 @@ FrameReceiver::DeliverBundle(const MessageView& bundle, Lane lane, ReceiveBuffer
   }
   for (const BundledHead& head : records) bundled.OnRecord(head);
   if (flow_rules_ && merge_runs_) NoteCommits(records);
-  bundle_handler_->OnBundle(node_, records, Lease::Borrow(buffer));
+  // The urgent lane keeps its credit at the limit of the leases, so its bundles could exceed that.
+  const bool lends = lane != Lane::kUrgent || !leases_->OverHalf();
+  bundle_handler_->OnBundle(node_, records, lends ? Lease::Borrow(buffer) : Lease());
   return CloseReason::kNone;
 }
 

@@ -104,6 +104,7 @@ class AdmissionControl {
   // Otherwise counts nothing, because the caller sends them one by one.
   bool TryEnterBundle(Lane lane, Tally messages) {
     if (state() != State::kOpen) return false;
+    shares_.OnBundle();
     Queue& queue = queues_[static_cast<int>(lane)];
     const Tally queued = queue.Add(messages, budget_.get()) + messages;
     if (!IsCrowded(lane, queued, /*counts_memory=*/true) && !draining()) return true;
@@ -408,7 +409,7 @@ class AdmissionControl {
 
   mutable Mutex mu_;
   AppendFlow flow_ ABSL_GUARDED_BY(mu_);
-  QueueShares shares_;  // Guarded by mu_, except for IsSettledFor.
+  QueueShares shares_;  // Guarded by mu_, except for OnBundle and IsSettledFor.
   TooLargeMessage too_large_ ABSL_GUARDED_BY(mu_);
   int64_t too_large_ns_ ABSL_GUARDED_BY(mu_) = 0;
 };

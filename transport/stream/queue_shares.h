@@ -27,6 +27,10 @@ class QueueShares {
     settled_.store(is_shared_ ? kAllGroups : only, std::memory_order_relaxed);
   }
 
+  // Records a bundle, which only a node with several groups sends. Can be called during the other
+  // methods.
+  void OnBundle() { is_shared_.store(true, std::memory_order_relaxed); }
+
   // Returns true if OnRoom would change nothing. Can be called during the other methods.
   bool IsSettledFor(GroupId group) const {
     const GroupId settled = settled_.load(std::memory_order_relaxed);
@@ -58,12 +62,12 @@ class QueueShares {
   static constexpr GroupId kNoGroup = kAllGroups - 1;
 
   void Note(GroupId group) {
-    is_shared_ |= last_.value_or(group) != group;
+    if (last_.value_or(group) != group) is_shared_ = true;
     last_ = group;
   }
 
   std::optional<GroupId> last_;
-  bool is_shared_ = false;
+  std::atomic<bool> is_shared_{false};
   std::atomic<GroupId> settled_{kNoGroup};
   absl::flat_hash_map<GroupId, Tally> added_;  // Since the queue was last half empty.
   Tally total_;                                // The sum of `added_`, unless that is empty.

@@ -125,7 +125,8 @@ bool Inboxes::AdmitLease(Inbox* inbox, NodeId from, const Lease& lease) const {
 
 ABSL_ATTRIBUTE_NOINLINE void Inboxes::OpenBundle(Inbox* inbox, NodeId from, const Lease& lease) {
   opened_.push_back(inbox);
-  inbox->opened = AdmitLease(inbox, from, lease) ? Opened::kLeased : Opened::kRefused;
+  const bool is_leased = !lease.empty() && AdmitLease(inbox, from, lease);
+  inbox->opened = is_leased ? Opened::kLeased : Opened::kRefused;
 }
 
 [[gnu::flatten]] std::vector<const BundledHead*> Inboxes::PutBundle(

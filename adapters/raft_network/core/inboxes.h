@@ -80,7 +80,8 @@ class Inboxes {
   // lease and no charge, and its thread has its share of the leases.
   bool Put(NodeId from, GroupId group, const MessageView& view, Lease* lease,
            MemoryCharge charge = nullptr);
-  // Like Put for each record. Returns those whose threads have their shares.
+  // Like Put for each record. Returns those whose threads have their shares, or all without a
+  // lease.
   std::vector<const BundledHead*> PutBundle(NodeId from, absl::Span<const BundledHead> records,
                                             const Lease& lease);
   // Wakes the threads for which messages were queued. A thread that was woken for each message

@@ -76,12 +76,10 @@ ABSL_ATTRIBUTE_NOINLINE Replica::Contact& Replica::AddContact(uint64_t id) {
 bool Replica::OnMessage(NodeId node, const MessageView& view) {
   has_heard_.store(true, std::memory_order_relaxed);
   MutexLock lock(&mu_);
-  if (ABSL_PREDICT_FALSE(view.term > heard_term_)) {
-    heard_term_ = view.term;
-    // The followers of a former leader confirm nothing, and must not keep their shares.
-    for (Contact& each : contacts_) {
-      if (each.flow.term() < view.term) each.unconfirmed.reset();
-    }
+  // The followers of a former leader confirm nothing, and must not keep their shares.
+  if (ABSL_PREDICT_FALSE(view.term > counted_term_) && view.type != MessageType::kPreVote) {
+    counted_term_ = kNoTerm;
+    for (Contact& each : contacts_) each.unconfirmed.reset();
   }
   Contact& contact = FindOrAdd(view.from);
   contact.node = node;
@@ -106,6 +104,7 @@ std::optional<EntryRange> Replica::OnAppend(const MessageView& append, const Fol
   size_t bytes = 0;
   for (size_t i = range.begin; i < range.end; ++i) bytes += append.entries[i].data.size();
   if (bytes < UnconfirmedBytes::kAppendBytesMin) return range;
+  counted_term_ = append.term;
   if (contact.unconfirmed == nullptr) contact.unconfirmed = std::make_unique<UnconfirmedBytes>();
   // Until its probe has a response, the Raft itself sends no more.
   if (contact.flow.IsSettled() &&

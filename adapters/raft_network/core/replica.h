@@ -149,6 +149,7 @@ class Replica {
   static constexpr size_t kHotBytes = 256;
   // Peers choose the senders of their messages.
   static constexpr size_t kContactsMax = 256;
+  static constexpr uint64_t kNoTerm = UINT64_MAX;
 
   NodeId LookUpNode(uint64_t replica);
   Contact& FindOrAdd(uint64_t id) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mu_);
@@ -161,7 +162,7 @@ class Replica {
   const bool has_own_ids_;  // True with Settings::node_of.
   std::atomic<bool> has_heard_{false};
   Mutex mu_;
-  uint64_t heard_term_ ABSL_GUARDED_BY(mu_) = 0;  // The highest term of a message.
+  uint64_t counted_term_ ABSL_GUARDED_BY(mu_) = kNoTerm;  // That of the last counted append.
   absl::InlinedVector<Contact, 2> contacts_ ABSL_GUARDED_BY(mu_);
   WatchedLeader leader_;
 

@@ -23,8 +23,13 @@ ViewOutbox::ViewOutbox(Groups* groups, bool has_several_groups)
 }
 
 ViewOutbox::~ViewOutbox() {
-  sender_->Close();
-  idle_sender.reset(sender_);
+  if (sender_ != nullptr) Finish();
+}
+
+void ViewOutbox::Finish() {
+  std::unique_ptr<Sender> sender(std::exchange(sender_, nullptr));
+  sender->Close();
+  idle_sender = std::move(sender);
 }
 
 void ViewOutbox::Begin(absl::Span<const GroupId> groups) {

@@ -131,7 +131,7 @@ struct ViewPlace {
 };
 
 // Takes the views of one call of Send or SendBatch, on any thread. They must stay valid until the
-// next call of Begin, or until this object is destroyed, which sends the rest.
+// next call of Begin or Finish. After an exception, the destructor calls Finish.
 class ViewOutbox {
  public:
   static constexpr size_t kGroupsMax = 64;
@@ -164,9 +164,11 @@ class ViewOutbox {
   void AddOwn(const MessageView& view, absl::AnyInvocable<void() &&> step);
   // Logs that a message cannot be sent, and reports that to the Raft.
   void Refuse(const MessageView& view, absl::string_view reason);
+  // Sends the rest. No other call may follow.
+  void Finish();
 
  private:
-  Sender* const sender_;
+  Sender* sender_;  // Null after Finish.
   ViewPlace place_;
 };
 

@@ -33,6 +33,7 @@ class Outbox {
     Outbox outbox(groups, /*has_several_groups=*/false);
     outbox.views_.Begin({&group, 1});
     outbox.Add(0, std::forward<Messages>(messages));
+    outbox.views_.Finish();
   }
 
   // Like Send for each pair of a group and its messages.
@@ -60,6 +61,7 @@ class Outbox {
         }
       }
     }
+    outbox.views_.Finish();
   }
 
  private:

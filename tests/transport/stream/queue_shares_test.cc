@@ -22,6 +22,14 @@ TEST(QueueSharesTest, SingleGroupHasTheWholeQueue) {
   EXPECT_EQ(Offer(&shares, 7, 1000, &backlog), 1000);
 }
 
+TEST(QueueSharesTest, GroupLeavesRoomForThoseThatHaveOnlySentBundles) {
+  QueueShares shares;
+  Tally backlog = {150, 150000};
+  shares.OnRoom(7);
+  shares.OnBundle();
+  EXPECT_EQ(Offer(&shares, 7, 1000, &backlog), 11);
+}
+
 TEST(QueueSharesTest, ProposalsOfAllGroupsHaveOneShare) {
   QueueShares shares;
   Tally backlog = {150, 150000};
