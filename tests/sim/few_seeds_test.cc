@@ -6,6 +6,7 @@
 #include <cstdint>
 
 #include "base/log.h"
+#include "tests/sim/group_simulation.h"
 #include "tests/sim/scenario.h"
 #include "tests/sim/simulation.h"
 
@@ -24,6 +25,16 @@ TEST(FewSeedsTest, SeedsPassAndAreReproducible) {
     EXPECT_EQ(first.turns, second.turns) << seed;
     EXPECT_EQ(first.counts.delivered_bytes, second.counts.delivered_bytes) << seed;
     EXPECT_EQ(first.counts.refused, second.counts.refused) << seed;
+  }
+}
+
+TEST(FewSeedsTest, SeedsOfGroupsPassAndAreReproducible) {
+  for (uint64_t seed = 1; seed <= kSeeds; ++seed) {
+    const SimResult first = SimulateGroups(seed, PlantedBug::kNone, /*trace=*/false);
+    EXPECT_TRUE(first.ok) << "seed " << seed << ": " << first.failure;
+    const SimResult second = SimulateGroups(seed, PlantedBug::kNone, /*trace=*/false);
+    EXPECT_EQ(first.turns, second.turns) << seed;
+    EXPECT_EQ(first.counts.group_events, second.counts.group_events) << seed;
   }
 }
 

@@ -1,4 +1,4 @@
-// Tests that the simulation detects each planted bug with the fixed seeds of simulation_test.
+// Tests that the simulation detects each planted bug with the fixed seeds of its tests.
 
 #include <gtest/gtest.h>
 
@@ -21,10 +21,10 @@ TEST(PlantedBugsTest, EveryPlantedBugIsDetected) {
   SetLogSink([](const LogLine&) {});
   std::string table = BugTableHead();
   std::set<std::pair<SeedKind, uint64_t>> detecting_seeds;
-  for (int i = 1; i < kPlantedBugCount; ++i) {
+  for (const PlantedBug bug : SimulatedBugs()) {
     SeedRun run;
     run.last_seed = kLastFixedSeed;
-    run.planted_bug = static_cast<PlantedBug>(i);
+    run.planted_bug = bug;
     run.kind = KindFor(run.planted_bug);
     run.until_failure = true;
     const SeedRunResult result = RunSeeds(run);

@@ -9,20 +9,55 @@
 #include <chrono>
 #include <cstdio>
 #include <cstring>
+#include <iterator>
 #include <new>
 #include <vector>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "base/check.h"
 #include "tests/sim/election_simulation.h"
+#include "tests/sim/group_simulation.h"
 
 namespace hawser {
 namespace {
 
 constexpr size_t kTextBytes = 600;
 constexpr uint64_t kFailedSeedsMax = 20;
+
+struct SimulatedBug {
+  PlantedBug bug;
+  const char* name;
+  SeedKind kind = SeedKind::kStreams;
+};
+
+constexpr SimulatedBug kSimulatedBugs[] = {
+    {PlantedBug::kNone, "None"},
+    {PlantedBug::kNoEpochFence, "NoEpochFence"},
+    {PlantedBug::kPredictorNotReset, "PredictorNotReset"},
+    {PlantedBug::kAckBeforeHandler, "AckBeforeHandler"},
+    {PlantedBug::kCreditLeaked, "CreditLeaked"},
+    {PlantedBug::kSwitchIgnored, "SwitchIgnored"},
+    {PlantedBug::kHeartbeatUncounted, "HeartbeatUncounted"},
+    {PlantedBug::kLostWakeup, "LostWakeup"},
+    {PlantedBug::kTieWrong, "TieWrong"},
+    {PlantedBug::kSlowIsDead, "SlowIsDead"},
+    {PlantedBug::kResetCounts, "ResetCounts", SeedKind::kElections},
+    {PlantedBug::kOneVoterSuffices, "OneVoterSuffices", SeedKind::kElections},
+    {PlantedBug::kBundleOvertakes, "BundleOvertakes", SeedKind::kGroups},
+    {PlantedBug::kBundleLossMisreported, "BundleLossMisreported", SeedKind::kGroups},
+    {PlantedBug::kBundleStaysOpen, "BundleStaysOpen", SeedKind::kGroups},
+    {PlantedBug::kMoveLeavesRecords, "MoveLeavesRecords", SeedKind::kGroups},
+};
+
+const SimulatedBug& SimulatedBugOf(PlantedBug bug) {
+  const auto* const found =
+      absl::c_find_if(kSimulatedBugs, [bug](const SimulatedBug& each) { return each.bug == bug; });
+  HAWSER_CHECK(found != std::end(kSimulatedBugs));
+  return *found;
+}
 
 // The results of a child process. Both processes access this memory.
 struct JobReport {
@@ -84,6 +119,7 @@ void AddUp(SimCounts* to, const SimCounts& from) {
   to->switches += from.switches;
   to->fallbacks += from.fallbacks;
   AddUp(&to->elections, from.elections);
+  AddUp(&to->group_events, from.group_events);
 }
 
 void Work(const SeedRun& run, SharedState* shared, JobReport* report) {
@@ -140,15 +176,21 @@ std::string DescribeElections(const SimCounts& counts) {
   return text + "\n";
 }
 
+std::string DescribeGroups(const SimCounts& counts) {
+  std::string text = "events:";
+  for (int i = 0; i < kGroupEventCount; ++i) {
+    absl::StrAppend(&text, " ", kGroupEventNames[i], "=", counts.group_events[i]);
+  }
+  return text + "\n";
+}
+
 }  // namespace
 
-SeedKind KindFor(PlantedBug bug) {
-  const bool elects = bug == PlantedBug::kResetCounts || bug == PlantedBug::kOneVoterSuffices;
-  return elects ? SeedKind::kElections : SeedKind::kStreams;
-}
+SeedKind KindFor(PlantedBug bug) { return SimulatedBugOf(bug).kind; }
 
 SimResult RunSeed(SeedKind kind, uint64_t seed, PlantedBug planted_bug, bool trace) {
   if (kind == SeedKind::kElections) return SimulateElections(seed, planted_bug, trace);
+  if (kind == SeedKind::kGroups) return SimulateGroups(seed, planted_bug, trace);
   Scenario scenario = DrawScenario(seed);
   scenario.planted_bug = planted_bug;
   if (trace) std::printf("%s\n", DescribeScenario(scenario).c_str());
@@ -201,7 +243,7 @@ SeedRunResult RunSeeds(const SeedRun& run) {
 }
 
 std::string BugTableHead() {
-  return absl::StrFormat("%-18s  %5s  %6s  %s\n", "planted bug", "seeds", "failed",
+  return absl::StrFormat("%-21s  %5s  %6s  %s\n", "planted bug", "seeds", "failed",
                          "first failure");
 }
 
@@ -211,25 +253,28 @@ std::string BugTableLine(PlantedBug bug, const SeedRunResult& result) {
           ? "none"
           : absl::StrCat("seed ", result.failed_seed, ": ", result.failure, "\n    ",
                          ReplayCommand(KindFor(bug), result.failed_seed, bug));
-  return absl::StrFormat("%-18s  %5d  %6d  %s\n", PlantedBugName(bug), result.seeds,
+  return absl::StrFormat("%-21s  %5d  %6d  %s\n", PlantedBugName(bug), result.seeds,
                          result.failures, failure);
 }
 
 std::string ReplayCommand(SeedKind kind, uint64_t seed, PlantedBug planted_bug) {
   if (planted_bug == PlantedBug::kNone) {
     return absl::StrCat("bazel run //tests/sim:simulate -- --seed=", seed,
-                        kind == SeedKind::kElections ? " --elections" : "", " --trace");
+                        kind == SeedKind::kElections ? " --elections" : "",
+                        kind == SeedKind::kGroups ? " --groups" : "", " --trace");
   }
   return absl::StrCat("bazel run --config=planted-bugs //tests/sim:simulate -- --seed=", seed,
                       " --bug=", PlantedBugName(planted_bug), " --trace");
 }
 
-const char* PlantedBugName(PlantedBug bug) {
-  static const char* const kNames[kPlantedBugCount] = {
-      "None",         "NoEpochFence",  "PredictorNotReset",  "AckBeforeHandler",
-      "CreditLeaked", "SwitchIgnored", "HeartbeatUncounted", "LostWakeup",
-      "TieWrong",     "SlowIsDead",    "ResetCounts",        "OneVoterSuffices"};
-  return kNames[static_cast<int>(bug)];
+const char* PlantedBugName(PlantedBug bug) { return SimulatedBugOf(bug).name; }
+
+std::vector<PlantedBug> SimulatedBugs() {
+  std::vector<PlantedBug> bugs;
+  for (const SimulatedBug& each : kSimulatedBugs) {
+    if (each.bug != PlantedBug::kNone) bugs.push_back(each.bug);
+  }
+  return bugs;
 }
 
 std::string DescribeRun(SeedKind kind, const SeedRunResult& result) {
@@ -237,7 +282,9 @@ std::string DescribeRun(SeedKind kind, const SeedRunResult& result) {
       "%d seeds in %.1f s (%.0f per second), %d failed; %.0f s of virtual time, %d turns\n",
       result.seeds, result.seconds, static_cast<double>(result.seeds) / result.seconds,
       result.failures, static_cast<double>(result.virtual_ms) / 1000, result.turns);
-  text += kind == SeedKind::kElections ? DescribeElections(result.counts) : DescribeStreams(result);
+  if (kind == SeedKind::kStreams) text += DescribeStreams(result);
+  if (kind == SeedKind::kElections) text += DescribeElections(result.counts);
+  if (kind == SeedKind::kGroups) text += DescribeGroups(result.counts);
   if (result.failures > 0) {
     absl::StrAppend(&text, "failed: ", absl::StrJoin(result.failed_seeds, " "), "\n");
   }

@@ -18,7 +18,7 @@ namespace hawser {
 inline constexpr uint64_t kLastFixedSeed = 300;
 
 // What a seed simulates.
-enum class SeedKind : uint8_t { kStreams, kElections };
+enum class SeedKind : uint8_t { kStreams, kElections, kGroups };
 
 struct SeedRun {
   SeedKind kind = SeedKind::kStreams;
@@ -65,7 +65,8 @@ std::string ReplayCommand(SeedKind kind, uint64_t seed, PlantedBug planted_bug);
 
 // Returns the name of a bug for command lines: the name in PlantedBug without the k.
 const char* PlantedBugName(PlantedBug bug);
-inline constexpr int kPlantedBugCount = 12;
+// Returns the bugs that the simulations of this directory must detect.
+std::vector<PlantedBug> SimulatedBugs();
 
 // Returns a summary for humans.
 std::string DescribeRun(SeedKind kind, const SeedRunResult& result);

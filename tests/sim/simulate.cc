@@ -2,6 +2,7 @@
 //
 //   simulate --seeds=1..20000 --jobs=2
 //   simulate --elections --seeds=1..20000
+//   simulate --groups --seeds=1..2000
 //   simulate --seed=17 --trace
 //   simulate --bug=CreditLeaked
 //   simulate --bug=all --seeds=1..300
@@ -26,6 +27,7 @@
 ABSL_FLAG(std::string, seeds, "1..1000", "the seeds to run, as FIRST..LAST");
 ABSL_FLAG(uint64_t, seed, 0, "runs only this seed, without other processes");
 ABSL_FLAG(bool, elections, false, "simulates fast elections instead of streams under load");
+ABSL_FLAG(bool, groups, false, "simulates RaftGroups instead of streams under load");
 ABSL_FLAG(bool, trace, false, "prints all events; only with --seed");
 ABSL_FLAG(std::string, bug, "None",
           "runs with this bug (see transport/stream/turn.h), and prints how many of the seeds "
@@ -71,11 +73,10 @@ int RunBugs(const std::vector<hawser::PlantedBug>& bugs, hawser::SeedRun run) {
 
 // Returns the bug with this name, all bugs for "all", or nothing if there is no such bug.
 std::vector<hawser::PlantedBug> BugsNamed(const std::string& name) {
+  if (name == "None") return {hawser::PlantedBug::kNone};
   std::vector<hawser::PlantedBug> bugs;
-  for (int i = 0; i < hawser::kPlantedBugCount; ++i) {
-    const auto bug = static_cast<hawser::PlantedBug>(i);
-    const bool all = name == "all" && bug != hawser::PlantedBug::kNone;
-    if (all || name == hawser::PlantedBugName(bug)) bugs.push_back(bug);
+  for (const hawser::PlantedBug bug : hawser::SimulatedBugs()) {
+    if (name == "all" || name == hawser::PlantedBugName(bug)) bugs.push_back(bug);
   }
   return bugs;
 }
@@ -99,6 +100,7 @@ int main(int argc, char** argv) {
   hawser::SeedRun run;
   run.kind =
       absl::GetFlag(FLAGS_elections) ? hawser::SeedKind::kElections : hawser::KindFor(bugs.front());
+  if (absl::GetFlag(FLAGS_groups)) run.kind = hawser::SeedKind::kGroups;
   if (const uint64_t seed = absl::GetFlag(FLAGS_seed)) {
     return RunOne(run.kind, seed, bugs.front(), trace);
   }
