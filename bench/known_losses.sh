@@ -28,9 +28,12 @@ loss_raft_network() {
 # measures the case.
 
 # Case: `RaftGroups` with busy groups, beside TCP with protobuf
-# Each message passes a queue to the event loop and an inbox, and needs the state of its group in
-# the flow rules and the codec, which is rarely in the processor's cache. No benchmark in this tree
-# measures the case.
+# The event loop is a further thread, and notes the position of each follower for the status. The
+# flow rules lock the replica for each message.
+loss_many_groups() {
+  hawser-card run card hawser-bench --tls --groups=1000 --threads=4 --depth=1000 --entry_bytes=64 \
+      --contestants=hawser_rdma_network,hawser_network,tcp_network --placement=split --seconds=0.5
+}
 
 # Case: one client over gRPC
 # Each commit waits for the CPU time of the case above.
