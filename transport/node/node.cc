@@ -348,23 +348,6 @@ SendResult Node::Queue(AdmissionControl* admission, const Sending& sending,
   return SendResult::kAccepted;
 }
 
-void Node::PassOn(AdmissionControl* admission, const Sending& sending, QueuedMessage* queued,
-                  bool here) {
-  queued->admission = admission;
-  queued->removals = admission->removals();
-  queued->group = sending.group;
-  queued->lane = sending.lane;
-  queued->role = sending.role;
-  queued->caller = sending.caller;
-  admission->AddArrays(queued);
-  if (here) {
-    core_.Enqueue(queued);
-    loop_.set_unsent();
-  } else if (sending.batch == nullptr) {
-    loop_.Submit(queued);
-  }
-}
-
 bool Node::SendTogether(absl::FunctionRef<void()> send) {
   {
     Visit visit(this);

@@ -297,8 +297,22 @@ class Node final {
                    Hold hold, bool on_loop_thread);
 
   // Gives a message that has entered its queue to the event loop.
-  void PassOn(AdmissionControl* admission, const Sending& sending, QueuedMessage* queued,
-              bool here);
+  ABSL_ATTRIBUTE_ALWAYS_INLINE void PassOn(AdmissionControl* admission, const Sending& sending,
+                                           QueuedMessage* queued, bool here) {
+    queued->admission = admission;
+    queued->removals = admission->removals();
+    queued->group = sending.group;
+    queued->lane = sending.lane;
+    queued->role = sending.role;
+    queued->caller = sending.caller;
+    admission->AddArrays(queued);
+    if (here) {
+      core_.Enqueue(queued);
+      loop_.set_unsent();
+    } else if (sending.batch == nullptr) {
+      loop_.Submit(queued);
+    }
+  }
 
   // Sends the message of a call. Ends the call if that is not possible.
   CallId StartCall(NodeId node, Sending sending, const MessageView& message, Hold hold,

@@ -31,10 +31,11 @@ uint64_t RaftEntries(const QueuedMessage& message) {
 
 }  // namespace
 
-void Outbox::Add(QueuedMessage* message) {
-  ledger_.accepted.Add(TallyOf(*message));
-  ledger_.queued.Add(TallyOf(*message));
+[[gnu::flatten]] void Outbox::Add(QueuedMessage* message) {
+  const Tally tally = TallyOf(*message);
   entries_.waiting += RaftEntries(*message);
+  ledger_.accepted.Add(tally);
+  ledger_.queued.Add(tally);
   IsBundle(*message) ? PlaceBundle(message) : Place(message);
 }
 

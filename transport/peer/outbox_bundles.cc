@@ -2,13 +2,14 @@
 
 #include <cstring>
 
+#include "absl/base/attributes.h"
 #include "base/check.h"
 #include "codec/bundle.h"
 #include "transport/peer/outbox.h"
 
 namespace hawser {
 
-void Outbox::PlaceBundle(QueuedMessage* bundle) {
+ABSL_ATTRIBUTE_NOINLINE void Outbox::PlaceBundle(QueuedMessage* bundle) {
   if (!admission_->takes_bundles()) return Split(bundle, [](GroupId) { return true; });
   const GroupTurns& turns = queue_.turns();
   const bool may_overtake = bundle->lane == Lane::kAppend && !turns.empty() &&
