@@ -90,7 +90,7 @@ class SlotTable {
   void Truncate(uint32_t size) { size_ = size; }
   void Clear();
 
-  // Records that a group has lost its slot, or has sent a message without one. Only decoders do so.
+  // Records that a group has lost its slot, or has sent a message without one. No encoder does so.
   void NoteMissingGroup() { misses_groups_ = true; }
   // Returns true if a group without a slot may nevertheless have sent messages since Clear().
   bool misses_groups() const { return misses_groups_; }

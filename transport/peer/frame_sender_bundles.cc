@@ -63,8 +63,10 @@ ABSL_ATTRIBUTE_NOINLINE void FrameSender::CopySlot(Lane lane, const InFlightMess
                                              : messages.type == MessageType::kAppResp ||
                                                    messages.type == MessageType::kHeartbeat ||
                                                    messages.type == MessageType::kHeartbeatResp;
-  const SlotState* const slot = is_news ? stream_->encoder(lane).StateOf(messages.group) : nullptr;
-  if (slot != nullptr) stream_->bundled(lane).Copy(*slot);
+  if (!is_news) return;
+  const SlotState* const slot = stream_->encoder(lane).StateOf(messages.group);
+  if (slot == nullptr) return stream_->bundled(lane).NoteMissingGroup();
+  stream_->bundled(lane).Copy(*slot);
 }
 
 }  // namespace hawser

@@ -64,6 +64,8 @@ class BundledLogs {
   const SlotState* OnMessage(GroupId group, const MessageView& message);
   // Takes the codec's slot after a single message, if that is not at hand. REQUIRES: active().
   SlotState* Copy(const SlotState& codec) { return &(*FindOrAdd(codec.group) = codec); }
+  // Takes the place of Copy if the codec has no slot for the group.
+  void NoteMissingGroup() { slots_.NoteMissingGroup(); }
 
   const SlotTable& slots() const { return slots_; }
   const SlotState* StateOf(GroupId group) const { return index_.StateOf(group); }

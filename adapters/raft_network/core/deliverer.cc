@@ -30,11 +30,7 @@ void PrefetchReplicas(const Arrivals& arrivals) {
 
 void Deliverer::Deliver(int thread, int64_t patience_ns) {
   Arrivals& arrivals = inboxes_->Taken(thread);
-  if (ABSL_PREDICT_FALSE(std::exchange(threads_[thread].uses_arrivals, true))) {
-    return context_->warnings.Repeat("nested", "Deliver does nothing inside a callback of a Raft");
-  }
   const absl::Cleanup resume = [&] {
-    threads_[thread].uses_arrivals = false;
     if (arrivals.HasNext()) inboxes_->PostToThread(thread, nullptr);
   };
   if (ABSL_PREDICT_FALSE(arrivals.HasNext())) {
@@ -50,27 +46,17 @@ void Deliverer::Deliver(int thread, int64_t patience_ns) {
     const Arrival& arrival = arrivals->Next();
     PrefetchReplicas(*arrivals);
     Parcel& parcel = arrivals->ParcelOf(arrival);
-    if (ABSL_PREDICT_FALSE(arrival.to == nullptr && parcel.work)) {
-      RunForNode(thread, std::exchange(parcel.work, nullptr));
-      continue;
-    }
     if (!arrival.has_moved) Handle(thread, arrival, &parcel);
     const Arrival* const next = arrivals->Peek(0);
     if (next == nullptr || next->parcel != arrival.parcel) parcel.Release();
   }
 }
 
-ABSL_ATTRIBUTE_NOINLINE void Deliverer::RunForNode(int thread, Work work) {
-  threads_[thread].uses_arrivals = false;
-  std::move(work)();
-  threads_[thread].uses_arrivals = true;
-}
-
 void Deliverer::Handle(int thread, const Arrival& arrival, Parcel* parcel) {
   GroupId group = parcel->group;
   const MessageView* view = &parcel->view;
   if (arrival.head.record != nullptr) {
-    BundleReader& reader = threads_[thread].reader;
+    BundleReader& reader = readers_[thread];
     if (!reader.ReadBody(arrival.head)) {
       return context_->node->ReportMalformedRecord(parcel->from);
     }
@@ -78,7 +64,7 @@ void Deliverer::Handle(int thread, const Arrival& arrival, Parcel* parcel) {
     view = &reader.message();
   } else if (parcel->work) {
     Work work = std::exchange(parcel->work, nullptr);
-    if (arrival.to->thread() == thread) std::move(work)();
+    if (arrival.to == nullptr || arrival.to->thread() == thread) std::move(work)();
     return;
   }
   if (arrival.to == nullptr || !arrival.to->Accepts(view->to)) {

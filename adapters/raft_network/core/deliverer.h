@@ -19,10 +19,9 @@ namespace hawser::raft_network_internal {
 class Deliverer {
  public:
   Deliverer(Context* context, Inboxes* inboxes, RemovalNotices* notices)
-      : context_(context), inboxes_(inboxes), notices_(notices), threads_(inboxes->threads()) {}
+      : context_(context), inboxes_(inboxes), notices_(notices), readers_(inboxes->threads()) {}
 
   // Only `thread` may call this method. If a callback throws, the next call continues behind it.
-  // A handler can call it again while it waits, but in a callback of a Raft it does nothing.
   void Deliver(int thread, int64_t patience_ns);
 
   // Keeps messages from creating a replica again.
@@ -31,15 +30,8 @@ class Deliverer {
   }
 
  private:
-  struct alignas(64) Thread {
-    BundleReader reader;
-    bool uses_arrivals = false;  // True inside Deliver, except while work of the node runs.
-  };
-
   void HandleAll(int thread, Arrivals* arrivals);
   void Handle(int thread, const Arrival& arrival, Parcel* parcel);
-  // Runs work that belongs to no replica. Afterwards, no earlier arrival or parcel is valid.
-  void RunForNode(int thread, Work work);
   // Handles a message whose replica was missing when it arrived.
   void HandleUnknown(int thread, GroupId group, NodeId from, const MessageView& view);
   bool MayCreate(GroupId group, const MessageView& view);
@@ -54,7 +46,7 @@ class Deliverer {
   Inboxes* const inboxes_;
   RemovalNotices* const notices_;
   DeletedReplicas deleted_;
-  std::vector<Thread> threads_;
+  std::vector<BundleReader> readers_;  // By thread.
 };
 
 }  // namespace hawser::raft_network_internal

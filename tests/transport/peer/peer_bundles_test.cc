@@ -98,6 +98,23 @@ class GroupsPair {
   GroupsNode to_;
 };
 
+TEST(PeerBundlesTest, StatusSaysThatGroupsWithoutSlotsAreMissing) {
+  Options options = FakeOptions(1);
+  options.tuning.codec_groups_max = 4;
+  GroupsPair pair(options, FakeOptions(2), /*receiver_serves_groups=*/true);
+  pair.Connect();
+  const auto is_incomplete = [&] {
+    EXPECT_TRUE(pair.Drain());
+    pair.status();
+    pair.cluster.RunFor(2000);
+    return pair.status().other_logs.incomplete;
+  };
+  pair.SendBundle(10, TestAppend(1).view());
+  EXPECT_FALSE(is_incomplete());
+  pair.SendSingles(10, TestAppend(2).view());
+  EXPECT_TRUE(is_incomplete());
+}
+
 TEST(PeerBundlesTest, LedgerCountsRecords) {
   GroupsPair pair;
   pair.Connect();
