@@ -70,10 +70,10 @@ class RaftNetwork {
   // Errors: those of Transport::Create, and InvalidArgument if the Raft lacks a function.
   absl::Status Create(Options options) {
     Raft raft = raft_;
-    auto callbacks = raft_network_internal::TakePlainCallbacks(&raft);
-    return single_.Create(
-        std::move(options), std::move(callbacks),
-        std::make_unique<raft_network_internal::ConvertedRaft<Message, Fields>>(&raft, &reused_));
+    raft_network_internal::PlainCallbacks plain = raft_network_internal::TakePlainCallbacks(&raft);
+    std::unique_ptr<raft_network_internal::PortedRaft> converted =
+        std::make_unique<raft_network_internal::ConvertedRaft<Message, Fields>>(&raft, &reused_);
+    return single_.Create(std::move(options), std::move(plain), std::move(converted));
   }
 
   // Starts the transport that Create has made. `addresses` has "host:port" of each known member,

@@ -28,8 +28,9 @@ class NetworkMember : public Member {
   }
 
   void Turn(bool counted) override {
-    if (log.committed == 0 && log.sent == 0 && last_ == 0)
+    if (log.committed == 0 && log.sent == 0 && last_ == 0) {
       links = CountGrpcLinks(network_.transport());
+    }
     const Counting counting(counted);
     network_.transport()->Poll(absl::InfinitePast());
     network_.Deliver();

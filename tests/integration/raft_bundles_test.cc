@@ -274,35 +274,26 @@ TEST_F(RaftBundlesTest, HeartbeatsForTheOnlyThreadLeaveTheLeasesToAppendsWhileIt
   EXPECT_EQ(b_->replicas[1].messages.back().context, heartbeats[1][0].context);
 }
 
-TEST_F(RaftBundlesTest, DeliverInsideAStepLeavesTheNextRecordsToTheOuterCall) {
+TEST_F(RaftBundlesTest, CallbackThatWaitsInDeliverGetsResultsOfCallsAndNoMessages) {
   Begin(/*groups=*/2, /*threads=*/1);
   b_->network.RemoveGroup(0);
+  int results = 0;
   Groups::Raft raft = b_->replicas[0].Callbacks();
-  raft.step = [this](const PlainMessage&) {
-    b_->network.Deliver(0);
+  raft.step = [&](const PlainMessage&) {
+    a_.network.Send(1, AppendOf(6, 100));
+    b_->network.transport()->Call(1, "missing", "", absl::InfiniteFuture(),
+                                  [&](const CallResult&) { ++results; });
+    EXPECT_TRUE(DeliverUntil({&a_, b_.get()}, [&] { return results == 1; }));
     EXPECT_TRUE(b_->replicas[1].messages.empty());
   };
   ASSERT_TRUE(b_->network.AddGroup(0, 0, raft).ok());
   a_.network.SendBatch(Readies{{0, {AppendOf(0, 1)}}, {1, {AppendOf(5, 1)}}});
   ASSERT_TRUE(a_.AwaitAcknowledged(2, 2));
   b_->network.Deliver(0);
-  EXPECT_EQ(b_->replicas[1].messages.at(0).entries.at(0).data, std::vector<uint8_t>{5});
-}
-
-TEST_F(RaftBundlesTest, CallbackOfACallCanWaitInDeliver) {
-  Begin(/*groups=*/2, /*threads=*/1);
-  bool has_returned = false;
-  b_->network.transport()->Call(1, "missing", "", absl::InfiniteFuture(), [&](const CallResult&) {
-    for (uint64_t index = 0; index < 3; ++index) {
-      a_.network.SendBatch(Readies{{0, {AppendOf(index, 100)}}, {1, {AppendOf(index, 100)}}});
-      ASSERT_TRUE(DeliverUntil({b_.get()}, [&] { return EntriesOf(b_->replicas[1]) > index; }));
-    }
-    a_.network.SendBatch(Readies{{0, {AppendOf(3, 100)}}, {1, {AppendOf(3, 100)}}});
-    has_returned = AwaitQuiet();
-  });
-  ASSERT_TRUE(DeliverUntil({&a_, b_.get()}, [&] { return EntriesOf(b_->replicas[1]) == 4; }));
-  EXPECT_TRUE(has_returned);
-  EXPECT_EQ(b_->replicas[1].messages.back().entries.back().data, std::vector<uint8_t>(100, 3));
+  ASSERT_TRUE(DeliverUntil({b_.get()}, [&] { return EntriesOf(b_->replicas[1]) == 2; }));
+  EXPECT_EQ(b_->replicas[1].messages[0].entries[0].data, std::vector<uint8_t>{5});
+  EXPECT_EQ(b_->replicas[1].messages[1].entries[0].data, std::vector<uint8_t>(100, 6));
+  EXPECT_EQ(results, 1);
 }
 
 TEST_F(RaftBundlesTest, SmallMessagesForAThreadThatHangsDoNotUseUpTheLeases) {

@@ -242,8 +242,9 @@ CloseReason FrameReceiver::DeliverRun(Lane lane, ReceiveBuffer* buffer, bool cop
   const DecodedMessage& merged = run_.Merged();
   const Tally originals = run_.originals();
   run_.Clear();
-  if (merged.message.entries.empty())
+  if (merged.message.entries.empty()) {
     return DeliverPlain(merged, lane, originals, /*buffer=*/nullptr);
+  }
   if (!copy_all) {
     const CloseReason reason = DeliverPlain(merged, lane, originals, buffer);
     if (buffer->TakeLent() && buffer->shared()) {

@@ -1,5 +1,8 @@
 #include "adapters/raft_network/core/deliverer.h"
 
+#include <algorithm>
+#include <chrono>
+#include <thread>
 #include <utility>
 
 #include "absl/base/attributes.h"
@@ -30,7 +33,9 @@ void PrefetchReplicas(const Arrivals& arrivals) {
 
 void Deliverer::Deliver(int thread, int64_t patience_ns) {
   Arrivals& arrivals = inboxes_->Taken(thread);
+  threads_[thread].is_inside = true;
   const absl::Cleanup resume = [&] {
+    threads_[thread].is_inside = false;
     if (arrivals.HasNext()) inboxes_->PostToThread(thread, nullptr);
   };
   if (ABSL_PREDICT_FALSE(arrivals.HasNext())) {
@@ -39,6 +44,33 @@ void Deliverer::Deliver(int thread, int64_t patience_ns) {
   }
   WarnOf(inboxes_->Await(thread, patience_ns));
   HandleAll(thread, &arrivals);
+}
+
+ABSL_ATTRIBUTE_NOINLINE void Deliverer::DeliverInside(int64_t patience_ns) {
+  if (RunForCall()) return;
+  // The inbox cannot end this wait, because its messages stay. The transport's thread runs the
+  // loop.
+  std::this_thread::sleep_for(std::chrono::nanoseconds(std::min(patience_ns, kMs)));
+}
+
+void Deliverer::PostForCall(Work work) {
+  {
+    MutexLock lock(&mu_);
+    for_calls_.push_back(std::move(work));
+  }
+  inboxes_->PostToThread(0, [this] { RunForCall(); });
+}
+
+bool Deliverer::RunForCall() {
+  Work work;
+  {
+    MutexLock lock(&mu_);
+    if (for_calls_.empty()) return false;
+    work = std::move(for_calls_.front());
+    for_calls_.pop_front();
+  }
+  std::move(work)();
+  return true;
 }
 
 [[gnu::flatten]] ABSL_ATTRIBUTE_NOINLINE void Deliverer::HandleAll(int thread, Arrivals* arrivals) {
@@ -56,7 +88,7 @@ void Deliverer::Handle(int thread, const Arrival& arrival, Parcel* parcel) {
   GroupId group = parcel->group;
   const MessageView* view = &parcel->view;
   if (arrival.head.record != nullptr) {
-    BundleReader& reader = readers_[thread];
+    BundleReader& reader = threads_[thread].reader;
     if (!reader.ReadBody(arrival.head)) {
       return context_->node->ReportMalformedRecord(parcel->from);
     }

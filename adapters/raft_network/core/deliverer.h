@@ -4,6 +4,7 @@
 // Passes what waits in an inbox to the Rafts, on their thread.
 
 #include <cstdint>
+#include <deque>
 #include <vector>
 
 #include "adapters/raft_network/core/arrivals.h"
@@ -11,6 +12,7 @@
 #include "adapters/raft_network/core/deleted_replicas.h"
 #include "adapters/raft_network/core/inboxes.h"
 #include "adapters/raft_network/core/removal_notices.h"
+#include "base/mutex.h"
 #include "codec/bundle.h"
 
 namespace hawser::raft_network_internal {
@@ -19,10 +21,19 @@ namespace hawser::raft_network_internal {
 class Deliverer {
  public:
   Deliverer(Context* context, Inboxes* inboxes, RemovalNotices* notices)
-      : context_(context), inboxes_(inboxes), notices_(notices), readers_(inboxes->threads()) {}
+      : context_(context), inboxes_(inboxes), notices_(notices), threads_(inboxes->threads()) {}
 
   // Only `thread` may call this method. If a callback throws, the next call continues behind it.
+  // REQUIRES: !IsInside(thread).
   void Deliver(int thread, int64_t patience_ns);
+  // Returns true while Deliver runs. Only `thread` may call this method.
+  bool IsInside(int thread) const { return threads_.at(thread).is_inside; }
+  // Takes the place of Deliver in a callback, which still uses the arrivals. Runs only work for
+  // calls, so that the callback can wait for a result.
+  void DeliverInside(int64_t patience_ns);
+
+  // Queues a handler or the callback of a call. REQUIRES: there is one thread.
+  void PostForCall(Work work);
 
   // Keeps messages from creating a replica again.
   void OnDeleted(const Replica& replica) {
@@ -30,6 +41,13 @@ class Deliverer {
   }
 
  private:
+  struct alignas(64) Thread {
+    BundleReader reader;
+    bool is_inside = false;
+  };
+
+  // Returns false if no such work waits.
+  bool RunForCall();
   void HandleAll(int thread, Arrivals* arrivals);
   void Handle(int thread, const Arrival& arrival, Parcel* parcel);
   // Handles a message whose replica was missing when it arrived.
@@ -46,7 +64,9 @@ class Deliverer {
   Inboxes* const inboxes_;
   RemovalNotices* const notices_;
   DeletedReplicas deleted_;
-  std::vector<BundleReader> readers_;  // By thread.
+  std::vector<Thread> threads_;
+  Mutex mu_;
+  std::deque<Work> for_calls_ ABSL_GUARDED_BY(mu_);
 };
 
 }  // namespace hawser::raft_network_internal

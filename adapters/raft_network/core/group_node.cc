@@ -31,8 +31,7 @@ absl::Status GroupNode::Create(Options options) {
   if (!transport.ok()) return transport.status();
   transport_ = *std::move(transport);
   if (threads == 1) {
-    transport_->SetExecutor(
-        [this](Work work) { groups_->inboxes().PostToThread(0, std::move(work)); });
+    transport_->SetExecutor([this](Work work) { groups_->PostForCall(std::move(work)); });
   }
   return groups_->Attach(AdapterApi(transport_.get()).node());
 }

@@ -55,10 +55,12 @@ class Groups final : public RaftHandler, public BundleHandler {
   std::vector<uint64_t> UpdateMembers(Replica* replica, const Configuration& lists, uint64_t index);
 
   void Deliver(int thread, int64_t patience_ns) {
+    if (deliverer_.IsInside(thread)) return deliverer_.DeliverInside(patience_ns);
     notices_.AskIfDue();
     snapshots_.ConfirmInstalled(thread);
     deliverer_.Deliver(thread, patience_ns);
   }
+  void PostForCall(Work work) { deliverer_.PostForCall(std::move(work)); }
 
   Context& context() { return context_; }
   Inboxes& inboxes() { return inboxes_; }

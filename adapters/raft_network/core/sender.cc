@@ -56,8 +56,9 @@ void Sender::Close() {
   destinations_used_ = 0;
   if (destinations_.size() > kKeptDestinationsMax) destinations_.resize(kKeptDestinationsMax);
   if (ABSL_PREDICT_TRUE(unreachable_.empty())) return;
-  for (const auto& [kind, text] : std::exchange(warnings_, {}))
+  for (const auto& [kind, text] : std::exchange(warnings_, {})) {
     context_->warnings.Repeat(kind, text);
+  }
   for (const auto& [group, to] : std::exchange(unreachable_, {})) {
     if (const SharedReplica replica = inboxes_->Find(group)) {
       inboxes_->PostUnreachable(replica.get(), to);
@@ -212,8 +213,9 @@ ABSL_ATTRIBUTE_NOINLINE Sender::Destination* Sender::AddDestination(NodeId node)
   const uint64_t payload_bytes = plan.has_value() ? plan->payload_bytes : PayloadBytes(view);
   const Lane lane = LaneOf(view.type, MessageEncoder::SizeBound(view, payload_bytes));
   if (!plan.has_value() || payload_bytes > kBundledPayloadBytesMax) {
-    if (lane != Lane::kBulk && !context_->HasBug(PlantedBug::kBundleStaysOpen))
+    if (lane != Lane::kBulk && !context_->HasBug(PlantedBug::kBundleStaysOpen)) {
       CloseBundle(to, lane);
+    }
     return SendSingle(to, replica->group(), view, hold);
   }
   BundleWriter& writer = to->writers[static_cast<int>(lane)];

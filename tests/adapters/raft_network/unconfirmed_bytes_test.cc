@@ -15,8 +15,9 @@ class UnconfirmedBytesTest : public ::testing::Test {
   // Sends entries of 1 MiB behind `index` until the follower is full, and returns their number.
   uint64_t Fill(UnconfirmedBytes* follower, uint64_t index) {
     uint64_t count = 0;
-    while (count < 100 && !follower->IsFull(12 * kMiB))
+    while (count < 100 && !follower->IsFull(12 * kMiB)) {
       follower->OnSent(index + ++count, kMiB, node_);
+    }
     return count;
   }
 

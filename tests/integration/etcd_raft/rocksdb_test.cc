@@ -235,6 +235,7 @@ TEST_F(RocksDbCheckpointTest, FollowerGetsAWholeCheckpointIfTheLeaderChangesDuri
   Start({3});
   ASSERT_TRUE(RunUntil([&] { return !nodes_.at(3)->transport()->Describe().transfers.empty(); }));
   Lead(kShard, 2);
+  ASSERT_EQ(history_.Of(kShard).installations, 0);
   Write(kShard, Append('a', "in the next term"));
   ExpectEqualStates(kShard);
   EXPECT_GE(history_.Of(kShard).installations, 1);
