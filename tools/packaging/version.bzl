@@ -6,7 +6,7 @@ HAWSER_VERSION = "0.4.0"
 
 # The numbers of the binary interfaces, which the SONAMEs contain. Must be changed when programs
 # have to be rebuilt. A new field in a struct of a public C++ header is enough.
-HAWSER_SOVERSION = "17"
+HAWSER_SOVERSION = "18"
 
 # Of the libraries with a C interface.
 HAWSER_C_SOVERSION = "0.4"
