@@ -33,8 +33,7 @@ struct SnapshotFiles {
 };
 
 // Only the first four functions are needed. Unless a comment says otherwise, only Deliver calls a
-// function, which may then call all other methods of the network. Inside it, Deliver runs only
-// handlers and the callbacks of calls.
+// function, which may then call all other methods of the network.
 template <typename Message>
 struct RaftCallbacks {
   // Can take its argument by value or by reference. Move or copy what the Raft keeps, because the

@@ -175,7 +175,8 @@ class RaftGroups {
   // Passes everything that has arrived for the groups of `thread` to their Rafts. If there is
   // nothing, waits up to `patience`. Only `thread` may call this method, at least once for each
   // tick. If a callback throws, the next call continues behind it. With one thread, this runs the
-  // event loop even without waiting, so do not hold a lock that Options::log_sink takes.
+  // event loop even without waiting, so do not hold a lock that Options::log_sink takes. Inside its
+  // own callbacks, it runs only handlers and the callbacks of calls.
   void Deliver(int thread, std::chrono::nanoseconds patience = {}) {
     node_.Deliver(thread, patience);
   }

@@ -141,7 +141,8 @@ class RaftNetwork {
 
   // Passes everything that has arrived to the Raft. If there is nothing, waits up to `patience`.
   // Runs the event loop even without waiting, so do not hold a lock that Options::log_sink takes.
-  // If a callback throws, the next call continues behind it.
+  // If a callback throws, the next call continues behind it. Inside its own callbacks, it runs only
+  // handlers and the callbacks of calls.
   // If this member has been removed, also waits up to 5 s until its last messages have arrived.
   void Deliver(std::chrono::nanoseconds patience = {}) {
     single_.node().Deliver(/*thread=*/0, patience);

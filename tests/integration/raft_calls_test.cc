@@ -209,5 +209,20 @@ TEST_F(RaftCallsTest, CallbackThatStopsTheTransportEndsBeforeTheNextOneRuns) {
   EXPECT_EQ(events(), (Events{"stopped", "failed"}));
 }
 
+TEST_F(RaftCallsTest, CallbackThatWaitsInDeliverGetsItsResultAfterStop) {
+  Begin();
+  client_->transport()->Call(2, "missing", "", absl::InfiniteFuture(), [this](const CallResult&) {
+    Read();
+    client_->transport()->Stop(absl::ZeroDuration());
+    client_->Deliver(0);
+    Note("waited");
+  });
+  Settle();
+  server_->Deliver(0);
+  Settle();
+  client_->Deliver(0);
+  EXPECT_EQ(events(), (Events{"failed", "waited"}));
+}
+
 }  // namespace
 }  // namespace hawser::raft_recorder

@@ -60,7 +60,8 @@ void DeferredCallbacks::Stop() {
     MutexLock lock(&mu_);
     is_stopped_ = true;
   }
-  RunNext();
+  const std::lock_guard<std::recursive_mutex> lock(running_mu_);
+  if (!is_running_) RunNext();
 }
 
 void DeferredCallbacks::Add(Callback callback) {
@@ -76,7 +77,6 @@ void DeferredCallbacks::Add(Callback callback) {
 
 void DeferredCallbacks::RunNext() {
   const std::lock_guard<std::recursive_mutex> lock(running_mu_);
-  if (is_running_ && IsStopped()) return;
   const absl::Cleanup end = [this, was_running = std::exchange(is_running_, true)] {
     is_running_ = was_running;
   };

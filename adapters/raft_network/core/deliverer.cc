@@ -48,8 +48,7 @@ void Deliverer::Deliver(int thread, int64_t patience_ns) {
 
 ABSL_ATTRIBUTE_NOINLINE void Deliverer::DeliverInside(int64_t patience_ns) {
   if (RunForCall()) return;
-  // The inbox cannot end this wait, because its messages stay. The transport's thread runs the
-  // loop.
+  // The inbox cannot end this wait, because its messages stay.
   std::this_thread::sleep_for(std::chrono::nanoseconds(std::min(patience_ns, kMs)));
 }
 
