@@ -90,7 +90,8 @@ class ExportsTest(unittest.TestCase):
                               if not is_variant(symbol, declared)], "exported, but not declared")
 
     def test_hawser(self):
-        self.check("libhawser.so", r"hawser/(base|codec|transport(?!/raftpb_))")
+        self.check("libhawser.so",
+                   r"hawser/(adapters/raft_network|base|codec|transport(?!/raftpb_))")
 
     def test_admin(self):
         self.check("libhawser_admin.so", "hawser/admin", ["hawser/transport/transport.h"],

@@ -3,6 +3,8 @@
 
 // GroupTurns orders the backlogs of groups, so that each gets the same share of a slow link.
 
+#include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <queue>
@@ -16,52 +18,79 @@
 namespace hawser {
 
 // The next message is the one that would be complete first if all groups sent at the same rate
-// ("self-clocked fair queueing", Golestani, 1994). So a small append passes the large ones of other
+// (fair queueing). So a small append passes the large ones of other
 // groups. The messages of a group keep their order.
 //
 // Each SendQueue has one instance, which does not own the messages. Loop thread only.
 class GroupTurns {
  public:
   bool empty() const { return turns_.empty(); }
-  bool Has(GroupId group) const { return backlogs_.contains(group); }
+  bool Has(GroupId group) const {
+    const auto found = backlogs_.find(group);
+    return found != backlogs_.end() && found->second.first != nullptr;
+  }
 
   void Push(QueuedMessage* message) {
     Backlog& backlog = backlogs_[message->group];
     message->next = nullptr;
-    if (backlog.first == nullptr) AddTurn(*message);
+    if (backlog.first == nullptr) {
+      backlog.bytes = std::max(backlog.bytes, share_bytes_);
+      AddTurn(&backlog, *message);
+    }
     (backlog.first == nullptr ? backlog.first : backlog.last->next) = message;
     backlog.last = message;
   }
 
   // REQUIRES: !empty().
   QueuedMessage* Pop() {
-    served_bytes_ = turns_.top().first;
-    const auto backlog = backlogs_.find(turns_.top().second);
+    Backlog& backlog = backlogs_.at(turns_.top().second);
     turns_.pop();
-    QueuedMessage* const message = backlog->second.first;
-    backlog->second.first = message->next;
-    message->next != nullptr ? AddTurn(*message->next) : backlogs_.erase(backlog);
+    QueuedMessage* const message = backlog.first;
+    share_bytes_ = std::max(share_bytes_ + BytesOf(*message) / backlogs_.size(),
+                            backlog.bytes - std::min(backlog.bytes, largest_bytes_));
+    backlog.first = message->next;
+    if (backlog.first != nullptr) AddTurn(&backlog, *backlog.first);
+    if (turns_.empty() || ++pops_ >= backlogs_.size()) ForgetIdleGroups();
     return message;
   }
 
  private:
+  // A group keeps its entry without messages while it has sent more than its share.
   struct Backlog {
     QueuedMessage* first = nullptr;
     QueuedMessage* last = nullptr;
+    uint64_t bytes = 0;  // What the group will have sent after `first`.
   };
-  // The value of `served_bytes_` after the first message of a group, and that group.
+  // Backlog::bytes and its group.
   using Turn = std::pair<uint64_t, GroupId>;
 
   // A message without payload also needs time.
-  static constexpr uint64_t kMessageBytes = 64;
+  static uint64_t BytesOf(const QueuedMessage& message) { return 64 + message.payload_bytes; }
 
-  void AddTurn(const QueuedMessage& message) {
-    turns_.emplace(served_bytes_ + kMessageBytes + message.payload_bytes, message.group);
+  void AddTurn(Backlog* backlog, const QueuedMessage& message) {
+    largest_bytes_ = std::max(largest_bytes_, BytesOf(message));
+    backlog->bytes += BytesOf(message);
+    turns_.emplace(backlog->bytes, message.group);
+  }
+
+  void ForgetIdleGroups() {
+    pops_ = 0;
+    if (turns_.empty()) {
+      largest_bytes_ = 0;
+      return backlogs_.clear();
+    }
+    absl::erase_if(backlogs_, [this](const auto& each) {
+      return each.second.first == nullptr && each.second.bytes <= share_bytes_;
+    });
   }
 
   absl::flat_hash_map<GroupId, Backlog> backlogs_;
   std::priority_queue<Turn, std::vector<Turn>, std::greater<>> turns_;
-  uint64_t served_bytes_ = 0;  // What a group has sent that has always had a backlog.
+  // What each group would have sent if all sent at once. A new backlog begins here, so a small
+  // message passes the large ones of a whole round. It lags at most `largest_bytes_` behind.
+  uint64_t share_bytes_ = 0;
+  uint64_t largest_bytes_ = 0;
+  size_t pops_ = 0;  // Since the last call of ForgetIdleGroups.
 };
 
 }  // namespace hawser

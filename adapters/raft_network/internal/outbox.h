@@ -69,8 +69,8 @@ class Outbox {
 
   template <typename T>
   static constexpr bool kIsMessage = std::is_same_v<Message, T> || std::is_base_of_v<Message, T>;
-  // Copying this many bytes can take a millisecond, in which the Raft sends no heartbeat.
-  static constexpr size_t kLentBytesMin = 2 << 20;
+  // While the thread copies a batch of such appends, it sends no heartbeat and no small append.
+  static constexpr size_t kLentBytesMin = 256 << 10;
 
   Outbox(Groups* groups, bool has_several_groups) : views_(groups, has_several_groups) {}
 

@@ -167,6 +167,32 @@ TEST_F(SendQueueTest, GroupsWithBacklogsGetEqualBytes) {
   EXPECT_NEAR(sent[1], 55, 1);
 }
 
+TEST_F(SendQueueTest, SmallAppendPassesLargeOnesAtAnyTimeOfTheirRound) {
+  GroupTurns turns;
+  for (GroupId group = 1; group <= 400; ++group) {
+    turns.Push(Message(1 + group % 200, Lane::kAppend, 1 << 20));
+  }
+  for (int sent = 0; sent < 390; ++sent) {
+    EXPECT_NE(turns.Pop()->group, 1000);
+    turns.Push(Message(1000, Lane::kAppend, 50));
+    int passed = 0;
+    while (turns.Pop()->group != 1000) ++passed;
+    ASSERT_EQ(passed, 0) << sent;
+  }
+}
+
+TEST_F(SendQueueTest, SmallAppendsThatNeverEndLeaveALargeOneItsShare) {
+  GroupTurns turns;
+  turns.Push(Message(0, Lane::kAppend, 100000 - 64));
+  for (GroupId group = 1; group <= 10; ++group) turns.Push(Message(group, Lane::kAppend, 936));
+  int before = 0;
+  for (GroupId group = turns.Pop()->group; group != 0; group = turns.Pop()->group) {
+    ASSERT_LT(++before, 2000);
+    turns.Push(Message(group, Lane::kAppend, 936));
+  }
+  EXPECT_NEAR(before, 1000, 10);
+}
+
 TEST_F(SendQueueTest, RemoveIfSeesMessagesThatWaitForTheirTurn) {
   SendQueue queue(/*takes_turns=*/true);
   for (GroupId group : {1, 1, 2, 1, 2}) queue.Push(Message(group, Lane::kAppend, 1 << 20));
