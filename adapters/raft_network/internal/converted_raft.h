@@ -28,6 +28,7 @@ namespace hawser::raft_network_internal {
 // Fails the build if Fields would lose a field, or give a type another meaning.
 template <typename Message, typename Fields>
 void RequireConvertible() {
+  static_cast<void>(sizeof(Conversion<Message, Fields>));  // Runs the assertions of that class.
   if constexpr (std::is_base_of_v<PlainFields<Message>, Fields>) {
     static_cast<void>(&RequireKnownFields<Message, Fields>);
   }
