@@ -255,6 +255,42 @@ TEST(RaftNetworkTest, LargeEntriesOfAMovedMessageAreLentAndArrive) {
   }
 }
 
+// The count of `owners` shows how many entries exist.
+struct CountedMessage {
+  struct Bytes : std::vector<char> {
+    using std::vector<char>::vector;
+    std::shared_ptr<char> owners;
+  };
+  struct Entry {
+    int type = 0;
+    uint64_t term = 1, index = 1;
+    Bytes data;
+  };
+  int type = 3;
+  uint64_t to = 2, from = 1, term = 1, log_term = 0, index = 0, commit = 0, reject_hint = 0;
+  bool reject = false;
+  std::string context;
+  std::vector<Entry> entries;
+  decltype(PlainMessage::snapshot) snapshot;
+};
+
+TEST(RaftNetworkTest, RepeatedProbesThatWaitKeepNoEntries) {
+  Options options = OptionsOf(1);
+  options.message_bytes_max = 8 << 20;
+  options.loop_mode = LoopMode::kPoll;  // Nothing leaves the queue.
+  Recorder<CountedMessage> a(options);
+  Recorder<CountedMessage> b(OptionsOf(2));
+  a.network.SetAddress(2, b.network.transport()->listen_address());
+  const auto owners = std::make_shared<char>();
+  for (int i = 0; i < 20; ++i) {
+    CountedMessage probe{};
+    probe.entries.push_back({0, 1, 1, CountedMessage::Bytes(1 << 20, 'x')});
+    probe.entries[0].data.owners = owners;
+    a.network.Send(std::move(probe));
+  }
+  EXPECT_EQ(owners.use_count(), 1 + 1);
+}
+
 struct ArenaMessage {
   struct Entry {
     int type = 0;

@@ -35,7 +35,8 @@ class DeferredCallbacks : public std::enable_shared_from_this<DeferredCallbacks>
   ContentHandler Defer(ContentHandler handler);
 
   // Waits for a callback that runs on another thread, and completes the calls that are left. Inside
-  // a callback, that happens when the callback returns. Later calls are completed at once.
+  // a callback, that happens when the callback returns or runs the executor's work. Later calls
+  // are completed at once.
   void Stop();
 
  private:

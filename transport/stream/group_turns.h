@@ -4,7 +4,6 @@
 // GroupTurns orders the backlogs of groups, so that each gets the same share of a slow link.
 
 #include <algorithm>
-#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <queue>
@@ -46,11 +45,17 @@ class GroupTurns {
     Backlog& backlog = backlogs_.at(turns_.top().second);
     turns_.pop();
     QueuedMessage* const message = backlog.first;
-    share_bytes_ = std::max(share_bytes_ + BytesOf(*message) / backlogs_.size(),
+    unshared_bytes_ += BytesOf(*message);
+    share_bytes_ = std::max(share_bytes_ + unshared_bytes_ / backlogs_.size(),
                             backlog.bytes - std::min(backlog.bytes, largest_bytes_));
+    unshared_bytes_ %= backlogs_.size();
     backlog.first = message->next;
-    if (backlog.first != nullptr) AddTurn(&backlog, *backlog.first);
-    if (turns_.empty() || ++pops_ >= backlogs_.size()) ForgetIdleGroups();
+    if (backlog.first != nullptr) {
+      AddTurn(&backlog, *backlog.first);
+    } else if (!std::exchange(backlog.is_listed, true)) {
+      idle_.emplace(backlog.bytes, message->group);
+    }
+    ForgetIdleGroups();
     return message;
   }
 
@@ -59,10 +64,12 @@ class GroupTurns {
   struct Backlog {
     QueuedMessage* first = nullptr;
     QueuedMessage* last = nullptr;
-    uint64_t bytes = 0;  // What the group will have sent after `first`.
+    uint64_t bytes = 0;      // What the group will have sent after `first`.
+    bool is_listed = false;  // In `idle_`.
   };
   // Backlog::bytes and its group.
   using Turn = std::pair<uint64_t, GroupId>;
+  using Turns = std::priority_queue<Turn, std::vector<Turn>, std::greater<>>;
 
   // A message without payload also needs time.
   static uint64_t BytesOf(const QueuedMessage& message) { return 64 + message.payload_bytes; }
@@ -74,23 +81,29 @@ class GroupTurns {
   }
 
   void ForgetIdleGroups() {
-    pops_ = 0;
-    if (turns_.empty()) {
-      largest_bytes_ = 0;
-      return backlogs_.clear();
+    if (turns_.empty()) *this = GroupTurns();
+    while (!idle_.empty() && idle_.top().first <= share_bytes_) {
+      const auto found = backlogs_.find(idle_.top().second);
+      idle_.pop();
+      Backlog& backlog = found->second;
+      if (backlog.first != nullptr) {
+        backlog.is_listed = false;
+      } else if (backlog.bytes > share_bytes_) {
+        idle_.emplace(backlog.bytes, found->first);
+      } else {
+        backlogs_.erase(found);
+      }
     }
-    absl::erase_if(backlogs_, [this](const auto& each) {
-      return each.second.first == nullptr && each.second.bytes <= share_bytes_;
-    });
   }
 
   absl::flat_hash_map<GroupId, Backlog> backlogs_;
-  std::priority_queue<Turn, std::vector<Turn>, std::greater<>> turns_;
+  Turns turns_;
+  Turns idle_;  // Has each group without messages, and some that have got new ones since.
   // What each group would have sent if all sent at once. A new backlog begins here, so a small
   // message passes the large ones of a whole round. It lags at most `largest_bytes_` behind.
   uint64_t share_bytes_ = 0;
+  uint64_t unshared_bytes_ = 0;  // The remainder of the division among the groups.
   uint64_t largest_bytes_ = 0;
-  size_t pops_ = 0;  // Since the last call of ForgetIdleGroups.
 };
 
 }  // namespace hawser

@@ -118,7 +118,6 @@ class SendQueue {
   void Trim() {
     const size_t peak = std::exchange(heartbeats_peak_, heartbeats_.size());
     if (heartbeats_.capacity() > std::max(kKeptHeartbeats, 4 * peak)) heartbeats_.rehash(0);
-    if (turns_.empty()) turns_ = GroupTurns();
   }
 
   const GroupTurns& turns() const { return turns_; }

@@ -42,6 +42,12 @@ bool NeedsShare(const MessageView& view) {
   return view.type == MessageType::kApp ? !view.entries.empty() : IsRequest(view.type);
 }
 
+bool HasMostBytes(const MessageView& append, EntryRange range) {
+  size_t bytes = 0;
+  for (size_t i = range.begin; i < range.end; ++i) bytes += append.entries[i].data.size();
+  return 2 * bytes >= EntryBytes(append);
+}
+
 }  // namespace
 
 void Sender::Open(Context* context, Inboxes* inboxes, bool may_bundle) {
@@ -199,9 +205,13 @@ ABSL_ATTRIBUTE_NOINLINE Sender::Destination* Sender::AddDestination(NodeId node)
   if (view.type != MessageType::kApp || view.entries.empty()) return Pass(to, replica, view, hold);
   const std::optional<EntryRange> entries = replica->OnAppend(view, to->follower);
   if (!entries.has_value()) return to->admission->Count(SendResult::kQueueBytes);
-  return SendInParts(
-      view, *entries, to->follower.limits, hold,
+  // A Hold would also keep the entries that do not travel, and no limit would count them.
+  const bool copies = !hold.empty() && !HasMostBytes(view, *entries);
+  const SendResult result = SendInParts(
+      view, *entries, to->follower.limits, copies ? Hold() : hold,
       [&](const MessageView& part, Hold part_hold) { return Pass(to, replica, part, part_hold); });
+  if (copies && result == SendResult::kAccepted) hold.release(hold.argument);
+  return result;
 }
 
 [[gnu::flatten]] ABSL_ATTRIBUTE_NOINLINE SendResult Sender::Pass(Destination* to, Replica* replica,

@@ -3,6 +3,7 @@
 
 // Converts the messages of a Ready to views, and passes these to the library.
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -69,8 +70,13 @@ class Outbox {
 
   template <typename T>
   static constexpr bool kIsMessage = std::is_same_v<Message, T> || std::is_base_of_v<Message, T>;
-  // While the thread copies a batch of such appends, it sends no heartbeat and no small append.
-  static constexpr size_t kLentBytesMin = 256 << 10;
+
+  // While the thread copies large appends, it sends no heartbeat and no small append. But the event
+  // loop frees lent entries, so many small ones are rather copied.
+  static bool IsWorthLending(const MessageView& view) {
+    const size_t bytes_min = std::min<size_t>(2 << 20, (252 + 4 * view.entries.size()) << 10);
+    return EntryBytes(view) >= bytes_min && view.context.empty();
+  }
 
   Outbox(Groups* groups, bool has_several_groups) : views_(groups, has_several_groups) {}
 
@@ -125,9 +131,7 @@ class Outbox {
     if (view.type == MessageType::kSnap) return AddSnapshot(Keep(std::forward<Reference>(message)));
     if (is_for_storage) return views_.Refuse(view, "the Raft lacks the function `store`");
     if constexpr (std::is_same_v<Reference, Message> && kOwnsEntries<Message, Fields>) {
-      if (view.context.empty() && EntryBytes(view) >= kLentBytesMin) {
-        return Lend(std::forward<Reference>(message));
-      }
+      if (IsWorthLending(view)) return Lend(std::forward<Reference>(message));
     }
     if (Conversion<Message, Fields>::IsUsual(message, view)) return views_.Add();
     const absl::Status status = Conversion<Message, Fields>::AddFurther(message, storage, &view);

@@ -193,6 +193,17 @@ TEST_F(SendQueueTest, SmallAppendsThatNeverEndLeaveALargeOneItsShare) {
   EXPECT_NEAR(before, 1000, 10);
 }
 
+TEST_F(SendQueueTest, AppendsOfEverNewGroupsDoNotStarveALargeOne) {
+  GroupTurns turns;
+  turns.Push(Message(0, Lane::kAppend, 1 << 20));
+  GroupId group = 1;
+  for (; group <= 10; ++group) turns.Push(Message(group, Lane::kAppend, 16 << 10));
+  for (; turns.Pop()->group != 0; ++group) {
+    ASSERT_LT(group, 8000);
+    turns.Push(Message(group, Lane::kAppend, 16 << 10));
+  }
+}
+
 TEST_F(SendQueueTest, RemoveIfSeesMessagesThatWaitForTheirTurn) {
   SendQueue queue(/*takes_turns=*/true);
   for (GroupId group : {1, 1, 2, 1, 2}) queue.Push(Message(group, Lane::kAppend, 1 << 20));
