@@ -1,5 +1,8 @@
 # Builds the programs of tools/benchmark, without the admin server and without the contestants that
-# need gRPC's library, C-Raft or the C interface. Bazel builds all of them.
+# need C-Raft or the C interface. Bazel builds all of them.
+
+# tools/benchmark sets this option. An installation of Hawser does not need gRPC's library.
+option(HAWSER_BENCH_GRPC "Add the baselines with gRPC's library to hawser-bench" OFF)
 
 # hawser_benchmark(TARGET): compiles a program or a library as one translation unit, which takes
 # less time, and lets the compiler inline within the baselines as it does within Hawser.
@@ -13,8 +16,10 @@ endfunction()
 
 hawser_generate(proto_source "" bench/replicate.proto)
 hawser_generate(check_proto_source "" bench/check/check.proto)
+hawser_generate(batch_proto_source "" bench/baselines/batch.proto)
 # Without a target of its own, protoc and the compiler would wait until the library is linked.
-add_custom_target(replicate_proto DEPENDS ${proto_source} ${check_proto_source})
+add_custom_target(replicate_proto DEPENDS ${proto_source} ${check_proto_source}
+  ${batch_proto_source})
 
 # What the programs share. None of it runs during a measurement, so it is optimized less.
 file(GLOB support CONFIGURE_DEPENDS report/*.cc support/command_line.cc support/net*.cc
@@ -40,8 +45,7 @@ add_library(bench_check OBJECT ${check} ${check_proto_source}
 hawser_benchmark(bench_check)
 target_compile_options(bench_check PRIVATE -Og)
 add_executable(replicate ${sources} baselines/epoll_set.cc ${hawser_tree}/codec/msgapp_v2.cc
-  baselines/tls_stream.cc ${hawser_tree}/tools/packaging/cmake/without_admin/admin_server.cc
-  ${hawser_tree}/tools/packaging/cmake/without_libraries/library_contestants.cc)
+  baselines/tls_stream.cc ${hawser_tree}/tools/packaging/cmake/without_admin/admin_server.cc)
 target_link_libraries(replicate PRIVATE bench_check bench_support hawser::raft_network hawser::raftpb
   OpenSSL::SSL OpenSSL::Crypto ${CMAKE_DL_LIBS})
 hawser_benchmark(replicate)
@@ -50,6 +54,24 @@ target_compile_definitions(replicate PRIVATE HAWSER_VERSION="${PROJECT_VERSION}"
 set_target_properties(replicate PROPERTIES OUTPUT_NAME hawser-bench)
 add_custom_command(TARGET replicate POST_BUILD VERBATIM
   COMMAND ${CMAKE_COMMAND} -E create_symlink hawser-bench $<TARGET_FILE_DIR:replicate>/replicate)
+
+if(HAWSER_BENCH_GRPC)
+  _hawser_find_grpc()
+  if(NOT TARGET gRPC::grpc++)
+    hawser_describe_missing(text HAWSER_BENCH_GRPC libgrpc++-dev protobuf-compiler-grpc)
+    message(FATAL_ERROR "${text}")
+  endif()
+  file(GLOB sources CONFIGURE_DEPENDS baselines/batch_*.cc)
+  add_library(bench_grpc OBJECT ${sources} ${batch_proto_source} baselines/async_stream.cc
+    baselines/library_contestants.cc baselines/raftpb_messages.cc)
+  hawser_benchmark(bench_grpc)
+  target_compile_definitions(bench_grpc PRIVATE HAWSER_BENCH_ONLY_GRPC)
+  target_link_libraries(bench_grpc PRIVATE hawser::raftpb gRPC::grpc++)
+  target_link_libraries(replicate PRIVATE bench_grpc)
+else()
+  target_sources(replicate PRIVATE
+    ${hawser_tree}/tools/packaging/cmake/without_libraries/library_contestants.cc)
+endif()
 
 add_executable(urgent_bound urgent_bound/hawser.cc urgent_bound/main.cc urgent_bound/two_tcp.cc
   support/latency_histogram.cc support/workload.cc)

@@ -17,7 +17,7 @@ GrpcArguments TunedArguments() {
 void BatchEncoder::Add(const raftpb::Message& message) {
   constexpr uint8_t kTag = RaftBatch::kMessagesFieldNumber << 3 | 2;  // 2: a length follows.
   const size_t size = message.ByteSizeLong();
-  message.SerializeWithCachedSizesToArray(AddField(kTag, size, size));
+  (void)message.SerializeWithCachedSizesToArray(AddField(kTag, size, size));
 }
 
 void BatchEncoder::AddGroup(uint64_t group) {

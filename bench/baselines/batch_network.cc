@@ -3,16 +3,21 @@
 
 #include <grpcpp/alarm.h>
 
+#include <atomic>
 #include <chrono>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "bench/baselines/batch_encoder.h"
 #include "bench/baselines/batch_stream.h"
+#include "bench/baselines/epoll_set.h"
+#include "bench/support/clock.h"
 #include "bench/support/network.h"
 #include "bench/support/tls_files.h"
 
@@ -116,6 +121,36 @@ class BatchCall {
   bool is_writing_ = false;
 };
 
+// Ends a wait for a completion queue at a given time. The deadlines of gRPC itself are rounded up
+// to whole milliseconds.
+class QueueTimer {
+ public:
+  // The tag of the timer's completions is its address.
+  explicit QueueTimer(grpc::CompletionQueue* queue) : thread_([this, queue] { Run(queue); }) {}
+  ~QueueTimer() {
+    is_stopped_ = true;
+    epoll_.Wake();
+    thread_.join();
+  }
+
+  void Set(int64_t time_ns) { epoll_.WakeAt(time_ns); }
+  void Cancel() { epoll_.WakeAt(0); }
+  void OnCompletion() { is_pending_ = false; }
+
+ private:
+  void Run(grpc::CompletionQueue* queue) {
+    for (epoll_.Wait(); !is_stopped_; epoll_.Wait()) {
+      if (!is_pending_.exchange(true)) alarm_.Set(queue, gpr_inf_past(GPR_CLOCK_MONOTONIC), this);
+    }
+  }
+
+  EpollSet epoll_{/*spin=*/false};
+  grpc::Alarm alarm_;
+  std::atomic<bool> is_pending_{false};
+  std::atomic<bool> is_stopped_{false};
+  std::thread thread_;
+};
+
 class BatchNetwork : public ReadyNetwork {
  public:
   BatchNetwork(const Setup& setup, Step step, FailFn fail)
@@ -127,6 +162,7 @@ class BatchNetwork : public ReadyNetwork {
   ~BatchNetwork() override {
     if (server_ != nullptr) server_->Shutdown(std::chrono::system_clock::now());
     for (Thread& thread : threads_) {
+      thread.timer.reset();
       for (BatchCall& call : thread.calls) call.Cancel();
       if (thread.queue != nullptr) ShutDown(thread.queue.get());
     }
@@ -140,6 +176,7 @@ class BatchNetwork : public ReadyNetwork {
         if (call.Dial(MakeBatchChannel(setup_, address), thread.queue.get())) continue;
         return absl::UnavailableError(absl::StrCat("gRPC cannot open a stream to ", address));
       }
+      if (setup_.workload().rate() > 0) thread.timer.emplace(thread.queue.get());
     }
     return absl::OkStatus();
   }
@@ -170,14 +207,20 @@ class BatchNetwork : public ReadyNetwork {
     for (BatchCall& call : calls) call.Flush();
   }
 
-  // This contestant has no open loop, and therefore no deadline.
-  void Deliver(int thread, int64_t /*deadline_ns*/) override {
+  void Deliver(int thread, int64_t deadline_ns) override {
+    if (deadline_ns != kNoDeadline) threads_[thread].timer->Set(deadline_ns);
     // A read begins only after Send, because gRPC would otherwise send a window update alone.
     HandleNext(thread, gpr_inf_future(GPR_CLOCK_MONOTONIC));
     // All appends that have arrived share a sync.
     const bool syncs = !leads() && setup_.workload().storage() == SYNCED;
     while (syncs && HandleNext(thread, gpr_inf_past(GPR_CLOCK_MONOTONIC))) {
     }
+  }
+
+  // Sleeps outside of gRPC, which saves the context switch from the timer's thread.
+  void Pause(int thread, int64_t deadline_ns) override {
+    threads_[thread].timer->Cancel();
+    std::this_thread::sleep_for(std::chrono::nanoseconds(deadline_ns - NowNs()));
   }
 
   void Wake(int thread) override {
@@ -189,7 +232,8 @@ class BatchNetwork : public ReadyNetwork {
   struct alignas(64) Thread {
     std::unique_ptr<grpc::CompletionQueue> queue;
     grpc::Alarm alarm;
-    std::deque<BatchCall> calls;  // By peer.
+    std::optional<QueueTimer> timer;  // Only at the leader of an open loop.
+    std::deque<BatchCall> calls;      // By peer.
     RaftBatch batch;
   };
 
@@ -212,6 +256,10 @@ class BatchNetwork : public ReadyNetwork {
     // The leader stops first, so a follower expects the end of its stream.
     if (!ok && leads()) fail_("a stream ended");
     if (!ok || tag == nullptr) return true;
+    if (own.timer.has_value() && tag == &*own.timer) {
+      own.timer->OnCompletion();
+      return true;
+    }
     const auto [call, operation] = *static_cast<BatchCall::Tag*>(tag);
     if (operation == BatchCall::Operation::kAccept) AcceptFor(thread + 1);
     if (operation == BatchCall::Operation::kRead) StepBatch(thread, call->received());

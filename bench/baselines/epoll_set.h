@@ -14,7 +14,7 @@ namespace hawser::bench {
 
 // An EpollSet waits for events of its sockets, or for Wake() or WakeAt().
 //
-// Threads: one thread calls Wait() and WakeAt(); any thread may call Wake().
+// Threads: one thread calls Wait(), and one calls WakeAt(); any thread may call Wake().
 class EpollSet {
  public:
   // The tag of the event that Wake() or WakeAt() causes.
@@ -34,6 +34,7 @@ class EpollSet {
   absl::Span<const epoll_event> Wait();
   void Wake();
   // Causes an event when NowNs() reaches `time_ns`, instead of at the time of an earlier call.
+  // The time 0 causes no event.
   void WakeAt(int64_t time_ns);
 
  private:

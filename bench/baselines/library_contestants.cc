@@ -11,10 +11,12 @@ namespace hawser::bench {
 
 std::vector<Contestant> LibraryContestants() {
   return {
+#ifndef HAWSER_BENCH_ONLY_GRPC
       {"hawser_c", "hawser_poll through the C interface", true, false, true, false,
        MakeCInterfaceLeader, MakeCInterfaceFollower},
       {"libraft", "C-Raft's TCP transport and libuv, on the member's thread", true, false, false,
        false, MakeLibraftLeader, MakeLibraftFollower},
+#endif
       {"grpc_batch", "gRPC stream with all ready raftpb messages in each write", false, false,
        false, false, MakeBatchLeader, MakeBatchFollower},
       {"grpc_batch_network", "the Ready loop of hawser_network over the streams of grpc_batch",

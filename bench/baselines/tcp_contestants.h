@@ -5,7 +5,8 @@
 //
 // tcp uses threads like contestant hawser: a separate thread receives, replicates and sends.
 // The others use threads like hawser_poll: the member's thread does everything. tcp_merged
-// has the factories of tcp, and differs by MergesRuns(). tcp_network has a Ready loop.
+// has the factories of tcp, and differs by MergesRuns(). tcp_network has a Ready loop, and
+// tcp_merged_network differs from it in the same way.
 
 #include <memory>
 

@@ -1,10 +1,11 @@
 // The network of contestant tcp_network, which a careful author of a Raft would write: a connection
 // for each thread and peer, protobuf messages behind their lengths and groups, and no thread of its
 // own. One system call sends all Readies to a peer, also with TLS, and one reads all that has
-// arrived.
+// arrived. Contestant tcp_merged_network also merges the messages of each Ready.
 
 #include <unistd.h>
 
+#include <array>
 #include <cstring>
 #include <memory>
 #include <string>
@@ -13,6 +14,7 @@
 
 #include "bench/baselines/epoll_set.h"
 #include "bench/baselines/tcp_contestants.h"
+#include "bench/baselines/tcp_merging.h"
 #include "bench/baselines/tls_stream.h"
 #include "bench/support/network.h"
 
@@ -33,7 +35,7 @@ class ProtobufConnection {
     if (added_.size() < end) added_.resize(2 * end);
     uint8_t* const begin = added_.data() + std::exchange(added_bytes_, end);
     std::memcpy(begin, &head, head_bytes_);
-    message.SerializeWithCachedSizesToArray(begin + head_bytes_);
+    (void)message.SerializeWithCachedSizesToArray(begin + head_bytes_);
   }
 
   // Sends as much as the socket takes. Returns false if the connection was closed.
@@ -93,6 +95,7 @@ class TcpNetwork : public ReadyNetwork {
       : setup_(setup),
         step_(std::move(step)),
         fail_(std::move(fail)),
+        merges_(MergesRuns(setup.workload())),
         threads_(ThreadsOf(setup.workload())) {}
 
   ~TcpNetwork() override {
@@ -119,9 +122,11 @@ class TcpNetwork : public ReadyNetwork {
 
   void Send(int thread, absl::Span<Ready> readies) override {
     std::vector<ProtobufConnection>& peers = threads_[thread].peers;
-    for (const auto& [group, messages] : readies) {
-      for (const raftpb::Message& message : messages) {
-        peers[leads() ? message.to() - FollowerNode(0) : 0].Add(group, message);
+    for (auto& [group, messages] : readies) {
+      if (merges_) {
+        AddMerged(group, absl::MakeSpan(messages), absl::MakeSpan(peers));
+      } else {
+        for (const raftpb::Message& message : messages) peers[PeerOf(message)].Add(group, message);
       }
     }
     for (ProtobufConnection& peer : peers) ExpectOpen(peer.Flush());
@@ -150,6 +155,21 @@ class TcpNetwork : public ReadyNetwork {
   };
 
   bool leads() const { return setup_.node() == kLeaderNode; }
+  size_t PeerOf(const raftpb::Message& message) const {
+    return leads() ? message.to() - FollowerNode(0) : 0;
+  }
+
+  void AddMerged(uint64_t group, absl::Span<raftpb::Message> messages,
+                 absl::Span<ProtobufConnection> peers) const {
+    std::array<MessageRun, kMaxFollowers> runs;
+    for (raftpb::Message& message : messages) {
+      const size_t peer = PeerOf(message);
+      if (const raftpb::Message* ended = runs[peer].Add(&message)) peers[peer].Add(group, *ended);
+    }
+    for (size_t peer = 0; peer < peers.size(); ++peer) {
+      if (const raftpb::Message* last = runs[peer].Take()) peers[peer].Add(group, *last);
+    }
+  }
 
   // The leader connects in the order of its threads, so the next thread gets the next connection.
   void Accept(int thread) {
@@ -177,6 +197,7 @@ class TcpNetwork : public ReadyNetwork {
   const Setup setup_;
   const Step step_;
   const FailFn fail_;
+  const bool merges_;
   int listener_ = -1;
   std::vector<Thread> threads_;
 };

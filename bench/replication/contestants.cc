@@ -43,6 +43,8 @@ std::vector<Contestant> ListContestants() {
        true, false, MakeTcpLeader, MakeTcpFollower},
       {"tcp_network", "the Ready loop of hawser_network over plain TCP", false, true, true, false,
        MakeReadyLeader<MakeTcpNetwork>, MakeReadyFollower<MakeTcpNetwork>},
+      {"tcp_merged_network", "tcp_network, which merges consecutive appends and responses", false,
+       true, true, false, MakeReadyLeader<MakeTcpNetwork>, MakeReadyFollower<MakeTcpNetwork>},
       {"tcp_short", "tcp_poll with varints in its headers", true, false, true, false,
        MakeTcpShortLeader, MakeTcpShortFollower},
       {"etcd", "tcp_poll with etcd's stream formats", true, false, true, false, MakeEtcdLeader,

@@ -53,7 +53,11 @@ class alignas(64) LeadingThread {
       while (leader_.HasMessage(0)) Broadcast();
       groups_.Send(network);
       if (leader_.Idle()) return;
-      network->Deliver(groups_.thread(), due_ns);
+      if (is_open_loop_ && !leader_.AwaitsResponse()) {
+        network->Pause(groups_.thread(), due_ns);
+      } else {
+        network->Deliver(groups_.thread(), due_ns);
+      }
     }
   }
 

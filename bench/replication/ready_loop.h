@@ -25,7 +25,7 @@ namespace hawser::bench {
 
 // The network of one member.
 //
-// Threads: only `thread` calls Send() and Deliver() with its number. Any thread may call
+// Threads: only `thread` calls Send(), Deliver() and Pause() with its number. Any thread may call
 // TakeDeparture(), and Wake() once for each thread. The member's thread calls the other methods.
 class ReadyNetwork {
  public:
@@ -48,6 +48,8 @@ class ReadyNetwork {
   virtual void Send(int thread, absl::Span<Ready> readies) = 0;
   // Steps the messages that have arrived. Waits for one until NowNs() reaches `deadline_ns`.
   virtual void Deliver(int thread, int64_t deadline_ns) = 0;
+  // Takes the place of Deliver at a leader that expects no response before `deadline_ns`.
+  virtual void Pause(int thread, int64_t deadline_ns) { Deliver(thread, deadline_ns); }
   virtual void Wake(int thread) = 0;
 };
 

@@ -127,14 +127,13 @@ uint64_t ReplicaLeader::MajorityIndex() const {
   return *needed;
 }
 
-bool ReplicaLeader::Idle() const {
-  if (appending_) return false;
+bool ReplicaLeader::AwaitsResponse() const {
   const uint64_t messages = last_index_ / entries_per_message_;
   const uint64_t acknowledged = messages / ack_every_ * ack_every_ * entries_per_message_;
   for (int follower = 0; follower < followers_; ++follower) {
-    if (HasMessage(follower) || match_index_[follower] < acknowledged) return false;
+    if (HasMessage(follower) || match_index_[follower] < acknowledged) return true;
   }
-  return true;
+  return false;
 }
 
 Measurement ReplicaLeader::CombinedResult(absl::Span<const ReplicaLeader* const> leaders) {

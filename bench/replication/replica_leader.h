@@ -62,9 +62,11 @@ class ReplicaLeader {
   // due, or the maximum value if there are none.
   int64_t AppendDue(int64_t now_ns);
 
-  // Returns true if the goal of the phase is reached, and every follower was sent all entries and
-  // has sent all responses that are due.
-  bool Idle() const;
+  // Returns false if every follower was sent all entries and has sent all responses that are due.
+  bool AwaitsResponse() const;
+
+  // Returns true if the goal of the phase is reached, and the leader awaits no response.
+  bool Idle() const { return !appending_ && !AwaitsResponse(); }
 
   // Returns the duration, the number of entries and the latencies of the last phase.
   Measurement Result() const { return CombinedResult({this}); }

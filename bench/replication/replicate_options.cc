@@ -77,7 +77,7 @@ absl::Status CheckThreads(const ReplicateFlags& flags) {
   return absl::InvalidArgumentError("--threads cannot be combined with --ack_every");
 }
 
-// Returns an error if a contestant cannot run with the threads, groups or load of these flags.
+// Returns an error if a contestant cannot run with the threads or groups of these flags.
 absl::Status CheckLoop(absl::string_view name, const ReplicateFlags& flags) {
   if (flags.threads > 1 && !HasReadyLoop(name)) {
     return absl::InvalidArgumentError(
@@ -86,10 +86,6 @@ absl::Status CheckLoop(absl::string_view name, const ReplicateFlags& flags) {
   if (flags.groups > 1 && flags.ack_every > 1 && HasReadyLoop(name)) {
     return absl::InvalidArgumentError(absl::StrCat(
         "--ack_every: contestant ", name, " must respond to each message of several groups"));
-  }
-  if (!flags.rate.empty() && name == "grpc_batch_network") {
-    return absl::InvalidArgumentError(absl::StrCat(
-        "--rate: contestant ", name, " would append late, because gRPC waits whole milliseconds"));
   }
   return absl::OkStatus();
 }

@@ -44,6 +44,7 @@ bool HasReadyLoop(absl::string_view contestant) { return absl::EndsWith(contesta
 
 bool MergesRuns(const Workload& workload) {
   return workload.contestant() == "hawser_merged" || workload.contestant() == "tcp_merged" ||
+         workload.contestant() == "tcp_merged_network" ||
          (HasReadyLoop(workload.contestant()) && absl::StartsWith(workload.contestant(), "hawser"));
 }
 

@@ -60,6 +60,7 @@ class ChoiceOfBuildTest(unittest.TestCase):
     def test_no_arguments_print_the_first_table_with_the_programs_of_cmake(self):
         calls = self.calls()
         self.assertEqual(calls[0], "setup --for first-benchmark")
+        self.assertIn(" -DHAWSER_BENCH_GRPC=ON", calls[1])
         self.assertRegex(calls[-2], "^cmake .* --target first_table$")
         self.assertRegex(calls[-1], "^python3 bench/first_table.py /.*/out/benchmark/bench$")
 
@@ -69,15 +70,15 @@ class ChoiceOfBuildTest(unittest.TestCase):
     def test_build_measures_nothing(self):
         self.assertRegex(self.calls("--build")[-1], "^cmake .* --target first_table$")
 
-    def test_contestants_without_libraries_need_only_cmake(self):
+    def test_most_contestants_need_only_cmake(self):
         for line in ("--overview --rounds=20", "--contestants=hawser,tcp --tls", "--helpfull",
                      "--contestants hawser_rdma,etcd", "--contestants=tcp --json=grpc_off.json",
-                     "--check=10.0.0.1,10.0.0.2"):
+                     "--contestants=grpc_batch,grpc_batch_network", "--check=10.0.0.1,10.0.0.2"):
             self.check(line, "setup --for first-benchmark", "cmake")
 
     def test_flags_that_need_libraries_or_all_contestants_need_bazel(self):
         for line in ("--rate=sweep", "--serve=::2,::1", "--contestants=", "--contestants=libraft",
-                     "--contestants=hawser,grpc_batch", "-contestants grpc_batch,tcp",
+                     "--contestants=hawser,libraft", "-contestants hawser_c,tcp",
                      "--contestants=hawser --admin_address=127.0.0.1:7101",
                      "--contestants=tcp --flagfile=flags", "--contestants=tcp,hawser_c"):
             self.check(line, "setup", "bazel")
@@ -116,6 +117,7 @@ class ChoiceOfBuildTest(unittest.TestCase):
                            ("--conda --card", "^card_commit$")):
             *builds, run = self.calls(*line.split())
             self.assertEqual([call.split()[0] for call in builds], ["micromamba", "cmake", "cmake"])
+            self.assertIn(" libgrpc", builds[0])
             self.assertRegex(run, last)
         self.assertEqual(self.calls("--conda", "--full", code=1), [])
 

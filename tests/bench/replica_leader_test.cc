@@ -204,6 +204,20 @@ TEST(ReplicaLeaderTest, EveryAckPolicyReachesTheGoal) {
   }
 }
 
+TEST(ReplicaLeaderTest, OpenLoopAwaitsNoResponseBetweenItsEntries) {
+  Workload workload = MakeWorkload(2, 8);
+  workload.set_rate(1000);
+  ReplicaLeader leader(workload);
+  leader.BeginPhase(Entries(2), 0);
+  for (int follower = 0; follower < 2; ++follower) {
+    EXPECT_EQ(TakeAll(&leader, follower), Indices{1});
+    EXPECT_TRUE(leader.AwaitsResponse());
+    EXPECT_TRUE(leader.OnAppResp(follower, 1, 10));
+  }
+  EXPECT_FALSE(leader.AwaitsResponse());
+  EXPECT_FALSE(leader.Idle());
+}
+
 TEST(ReplicaLeaderTest, OpenLoopMeasuresFromTheTimeAtWhichEntriesAreDue) {
   Workload workload = MakeWorkload(1, 2);
   workload.set_rate(10'000'000);  // One entry every 100 ns.

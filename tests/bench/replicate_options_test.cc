@@ -94,7 +94,7 @@ TEST(ReplicateOptionsTest, ThreadsNeedGroupsAndAReadyLoop) {
   flags.depth = {"10000"};
   const absl::StatusOr<ReplicateOptions> options = ParseReplicateOptions(flags, kMachine);
   ASSERT_TRUE(options.ok()) << options.status();
-  EXPECT_EQ(options->workloads.size(), 3u);
+  EXPECT_EQ(options->workloads.size(), 4u);
   EXPECT_THAT(options->not_run, testing::Contains("--threads: contestant tcp has no Ready loop"));
   flags.threads = 1;
   EXPECT_THAT(std::string(ParseReplicateOptions(flags, kMachine).status().message()),
@@ -200,7 +200,7 @@ TEST(ReplicateOptionsTest, TlsRunsAllContestantsThatSupportItByDefault) {
   const absl::StatusOr<ReplicateOptions> options = ParseReplicateOptions(flags, kMachine);
   ASSERT_TRUE(options.ok()) << options.status();
   EXPECT_TRUE(options->tls);
-  EXPECT_EQ(options->workloads.size(), 3u * 11);
+  EXPECT_EQ(options->workloads.size(), 3u * 12);
   for (const Workload& workload : options->workloads) {
     EXPECT_TRUE(FindContestant(workload.contestant())->can_tls) << workload.contestant();
   }

@@ -134,23 +134,30 @@ class ReplicateTest(unittest.TestCase):
                 "--rounds=1", "--turns=2", "--options=rdma_silent_ms=0", launcher=card)
             self.assertEqual([each["committed"] for each in results["measurements"]], [200] * 4)
 
-    def test_raft_network_is_compared_with_the_same_ready_loop_over_tcp(self) -> None:
+    def test_raft_network_is_compared_with_the_same_ready_loop_over_its_rivals(self) -> None:
         card = ("tools/packaging/bin/hawser-card", "run",
                 self.enterContext(tempfile.TemporaryDirectory()))
         for load in ("--depth=64", "--rate=2000"):
             _, results, _ = self.run_to_json(
-                "--contestants=hawser_rdma_network,hawser_network,tcp_network", "--tls", load,
+                "--contestants=hawser_rdma_network,hawser_network,tcp_network,tcp_merged_network,"
+                "grpc_batch_network", "--tls", load,
                 "--entries=200", "--rounds=1", "--options=rdma_silent_ms=0", launcher=card)
-            self.assertEqual([each["committed"] for each in results["measurements"]], [200] * 3)
+            self.assertEqual([each["committed"] for each in results["measurements"]], [200] * 5)
             self.assertEqual(results["reference"], "tcp_network")
-            self.assertEqual([each["p50_ratio"] > 0 for each in results["summary"]], [True] * 3)
+            self.assertEqual([each["p50_ratio"] > 0 for each in results["summary"]], [True] * 5)
+
+    def test_tcp_that_merges_sends_fewer_bytes(self) -> None:
+        _, results, _ = self.run_to_json("--contestants=tcp_network,tcp_merged_network",
+                                         "--depth=64", "--entries=2000", "--rounds=1")
+        plain, merged = (each["metrics"]["bytes_per_entry"] for each in results["measurements"])
+        self.assertLess(merged, 0.9 * plain)
 
     def test_groups_on_several_threads_commit_over_each_network(self) -> None:
         card = ("tools/packaging/bin/hawser-card", "run",
                 self.enterContext(tempfile.TemporaryDirectory()))
-        names = ["hawser_network", "hawser_rdma_network", "tcp_network"]
-        for load, expected in (("--depth=2,250", [*names, "grpc_batch_network"] * 2),
-                               ("--rate=5000", names)):
+        names = ["hawser_network", "hawser_rdma_network", "tcp_network", "tcp_merged_network",
+                 "grpc_batch_network"]
+        for load, expected in (("--depth=2,250", names * 2), ("--rate=5000", names)):
             done, results, _ = self.run_to_json(
                 "--groups=100", "--threads=3", "--tls", load, "--entry_bytes=1-20000",
                 "--entries=500", "--rounds=1", "--options=rdma_silent_ms=0", launcher=card)
@@ -158,7 +165,6 @@ class ReplicateTest(unittest.TestCase):
                               for each in results["measurements"]],
                              [(name, 500) for name in expected])
         self.assertIn("groups     100, on 3 threads", done.stdout)
-        self.assertIn("Not run: --rate: contestant grpc_batch_network", done.stdout)
 
     def start_with_json(self, *arguments: str, launcher: tuple[str, ...] = ()
                         ) -> tuple["subprocess.Popen[str]", pathlib.Path]:
@@ -340,7 +346,7 @@ class ReplicateTest(unittest.TestCase):
     def test_appends_that_arrive_together_share_a_sync(self):
         for contestant in ("hawser", "hawser_poll", "tcp", "tcp_poll", "etcd", "libraft",
                            "grpc_batch", "hawser_c", "hawser_shared", "hawser_network",
-                           "tcp_network", "grpc_batch_network"):
+                           "tcp_network", "tcp_merged_network", "grpc_batch_network"):
             with self.subTest(contestant):
                 self.assertLess(self.syncs_per_entry(contestant, depth=32, entries=320), 0.5)
                 # No response is sent without a sync.
@@ -444,7 +450,7 @@ class ReplicateTest(unittest.TestCase):
                                              "--depth=1,64", "--entry_bytes=64,65536")
         self.check_measurements(results)
         self.assertEqual({case["workload"]["contestant"] for case in results["summary"]},
-                         {"tcp", "tcp_poll", "tcp_merged",
+                         {"tcp", "tcp_poll", "tcp_merged", "tcp_merged_network",
                           "hawser", "hawser_poll", "hawser_merged", "hawser_thread",
                           "hawser_shared", "hawser_network", "tcp_network", "grpc_batch_network"})
         self.assertTrue(results["tls"])

@@ -169,10 +169,10 @@ class SetupTest(unittest.TestCase):
         self.assertEqual(0, code, output)
         return self.apt_calls().split("-y install")[1].split()
 
-    def test_first_benchmark_needs_neither_bazel_nor_grpc(self):
+    def test_first_benchmark_needs_grpc_but_not_bazel(self):
         packages = self.installed_for("first-benchmark")
-        self.assertLessEqual({"g++", "cmake", "libabsl-dev"}, set(packages))
-        self.assertFalse({"bazel-bootstrap", "libgrpc++-dev"} & set(packages))
+        self.assertLessEqual({"g++", "cmake", "libabsl-dev", "libgrpc++-dev"}, set(packages))
+        self.assertNotIn("bazel-bootstrap", packages)
 
     def test_part_gets_only_its_packages_and_those_of_the_build(self):
         packages = self.installed_for("admin")
