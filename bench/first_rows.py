@@ -27,6 +27,8 @@ GAP_MS = 300
 # At this many writes a second, all members sleep between two of them.
 OCCASIONAL_RATE = 2000
 NETWORKS = {"RDMA": "hawser_rdma_network", "gRPC": "hawser_network"}
+# The words for each rival of RaftNetwork, with a place for the version of gRPC.
+RIVALS = {"grpc_batch_network": "gRPC's library {}", "tcp_network": "TCP with protobuf"}
 LINKS = {100: "100 Mbit/s", 1000: "1 Gbit/s"}
 # Entries are random parts of so many bytes, which is much more than the history of a stream.
 ORDERS_BYTES = 32 << 20
@@ -58,6 +60,12 @@ class Row(NamedTuple):
     note: str = ""
     control: ratios.Ratio | None = None  # The baseline against itself.
     is_comparable: bool = True
+
+
+class Replicated(NamedTuple):
+    series: dict[str, list[float]]  # A metric in each turn, by transport. 0 if it was left out.
+    limit: str  # What has limited Hawser.
+    libraries: str  # The versions of the baselines' libraries.
 
 
 class Question(NamedTuple):
@@ -164,44 +172,48 @@ def _card_for_polling(programs: Path) -> Path:
     return card
 
 
-def _network_rows(programs: Path, unit: str, load: str, flag: str) -> list[Row]:
-    """Returns the rows of RaftNetwork on both links, for a time in us or for a rate."""
+def _network_rows(programs: Path, unit: str, load: str, flag: str) -> dict[str, list[Row]]:
+    """Returns the rows of RaftNetwork on both links for each rival, for a time in us or a rate."""
     is_rate, turns_per_start = unit.endswith("/s"), 5
     card = _card_for_polling(programs)
     with tempfile.TemporaryDirectory() as directory:
-        series, _ = _replicate(
+        series, _, libraries = _replicate(
             programs, "entries_per_second" if is_rate else "p50_us", flag,
-            f"--contestants={','.join(NETWORKS.values())},tcp_network", "--tls",
+            f"--contestants={','.join((*NETWORKS.values(), *RIVALS))}", "--tls",
             "--entry_bytes=256", "--placement=split", "--storage=copy", "--seconds=0.05",
             "--rounds=5", f"--turns={turns_per_start}",
             variables=(f"HAWSER_CARD={directory}", f"LD_PRELOAD={card}"))
-    rows = []
-    for link, contestant in NETWORKS.items():
-        name, ours = f"{unit}, {link}, TLS, {load}", series[contestant]
+    version = re.findall(r"gRPC (\d+\.\d+)", libraries)[0]
+
+    def row(link: str, rival: str) -> Row:
+        name, ours = f"{unit}, {link}, TLS, {load}", series[NETWORKS[link]]
         note = (f"{name}: {ours.count(0)} of {len(ours)} measurements were left out, because a "
                 "stream fell back to gRPC.")
-        rows.append(compared(name, "TCP with protobuf", ours, series["tcp_network"],
-                             turns_per_start)._replace(more_is_better=is_rate,
-                                                       note=note if 0 in ours else ""))
-    return rows
+        return compared(name, RIVALS[rival].format(version), ours, series[rival],
+                        turns_per_start)._replace(more_is_better=is_rate,
+                                                  note=note if 0 in ours else "")
+
+    return {rival: [row(link, rival) for link in NETWORKS] for rival in RIVALS}
 
 
 def raft_network(programs: Path) -> list[Row]:
     """Three members with the Ready loop of a port of etcd-raft commit entries of 256 bytes.
 
-    RaftNetwork has its default options and mutual TLS. The baseline has TLS too, and needs one
-    system call for each Ready and peer. The leader has one core, and the followers share another.
-    With many clients, most of Hawser's gain comes from merging a Ready's appends and responses,
-    which the baseline does not do.
+    RaftNetwork has its default options and mutual TLS. Both rivals have TLS too, send each Ready to
+    a peer in one write, and parse into one object. The leader has one core, and the followers share
+    another. With many clients, most of Hawser's gain comes from merging a Ready's appends and
+    responses, which the rivals do not do. bench/RESULTS.md also has TCP that merges them.
     """
-    first, *others = (*_network_rows(programs, "commit in us", "1 client", "--depth=1"),
-                      *_network_rows(programs, "commits/s", "64 clients", "--depth=64"),
-                      *_network_rows(programs, "commit in us", "occasional",
-                                     f"--rate={OCCASIONAL_RATE}"))
-    note = ("Beside TCP with protobuf, three members use RaftNetwork with its defaults. Entries "
-            f"have 256 bytes. Occasional writes are {OCCASIONAL_RATE:,} a second, and their time "
-            "includes waking the leader.")
-    return [first._replace(note=f"{note} {first.note}"), *others]
+    loads = (_network_rows(programs, "commit in us", "1 client", "--depth=1"),
+             _network_rows(programs, "commits/s", "64 clients", "--depth=64"),
+             _network_rows(programs, "commit in us", "occasional", f"--rate={OCCASIONAL_RATE}"))
+    *others, last = (row for rival in RIVALS for load in loads for row in load[rival])
+    note = ("In the rows with TLS, three members use RaftNetwork with its defaults, on RDMA or on "
+            "Hawser's own gRPC link. The rivals are a stream of batches over gRPC's library, and "
+            "hand-written TCP. Entries have 256 bytes. Occasional writes are "
+            f"{OCCASIONAL_RATE:,} a second, and their time includes waking the leader. The speed "
+            "of gRPC's library depends on its build; --conda measures a current one.")
+    return [*others, last._replace(note=f"{note} {last.note}")]
 
 
 def raft(clients: int, programs: Path) -> list[Row]:
@@ -270,11 +282,7 @@ def gap(programs: Path) -> list[Row]:
 
 
 def _replicate(programs: Path, metric: str, *flags: str,
-               variables: Sequence[str] = ()) -> tuple[dict[str, list[float]], str]:
-    """Returns a metric in each turn for each transport, and what has limited Hawser.
-
-    The value of a turn that was left out is 0.
-    """
+               variables: Sequence[str] = ()) -> Replicated:
     results = _json_of("env", *variables, programs / "replicate", "--progress=false", *flags)
     if results["error"]:
         raise Failed(results["error"])
@@ -284,7 +292,7 @@ def _replicate(programs: Path, metric: str, *flags: str,
         series.setdefault(each["workload"]["contestant"], []).append(
             0 if each["left_out_because"] else each["metrics"][metric])
     limits = (each["limited_by"] for each in results["summary"] if each.get("limited_by"))
-    return series, next(limits, "nothing")
+    return Replicated(series, next(limits, "nothing"), results["libraries"])
 
 
 def rates(programs: Path) -> list[Row]:
@@ -296,9 +304,9 @@ def rates(programs: Path) -> list[Row]:
     _need_slow_links()
     rows, limits = [], []
     for mbit, link in LINKS.items():
-        series, limit = _replicate(programs, "entries_per_second", f"--line={mbit}mbit",
-                                   "--depth=256", "--contestants=hawser_poll,tcp_short,etcd",
-                                   "--seconds=0.08", "--rounds=2", "--turns=5")
+        series, limit, _ = _replicate(programs, "entries_per_second", f"--line={mbit}mbit",
+                                      "--depth=256", "--contestants=hawser_poll,tcp_short,etcd",
+                                      "--seconds=0.08", "--rounds=2", "--turns=5")
         if limit != "nothing":
             limits.append(f"{limit} on {link}")
         rows += [compared(f"codec: entries/s on {link}", words, series["hawser_poll"],
@@ -331,9 +339,9 @@ def compression(programs: Path) -> list[Row]:
     with tempfile.NamedTemporaryFile() as records:
         records.write(orders(ORDERS_BYTES))
         records.flush()
-        series, _ = _replicate(programs, "entries_per_second", "--line=10mbit", "--depth=64",
-                               "--contestants=hawser_stream,hawser_zstd,tcp", "--entry_bytes=512",
-                               f"--records={records.name}", "--seconds=0.5", "--rounds=5")
+        series = _replicate(programs, "entries_per_second", "--line=10mbit", "--depth=64",
+                            "--contestants=hawser_stream,hawser_zstd,tcp", "--entry_bytes=512",
+                            f"--records={records.name}", "--seconds=0.5", "--rounds=5").series
     return [compared("JSON entries/s on 10 Mbit/s, stream", words,
                      series["hawser_stream"], series[name])._replace(more_is_better=True)
             for name, words in (("tcp", "plain TCP"), ("hawser_zstd", "compression=on"))]
@@ -394,13 +402,13 @@ def cpu_time(depth: int, programs: Path) -> list[Row]:
     The network is no limit and nothing fails, so this is what Hawser's flow control, accounting and
     HTTP/2 cost.
     """
-    series, _ = _replicate(programs, "cpu_seconds_per_million_entries", "--contestants=hawser,tcp",
-                           f"--depth={depth}", "--seconds=0.01", "--rounds=3", "--turns=20")
+    series = _replicate(programs, "cpu_seconds_per_million_entries", "--contestants=hawser,tcp",
+                        f"--depth={depth}", "--seconds=0.01", "--rounds=3", "--turns=20").series
     return [compared(f"CPU us per entry, {depth} in flight", "plain TCP",
                      series["hawser"], series["tcp"], per_start=20)]
 
 
-QUESTIONS = (Question("RaftNetwork beside TCP", raft_network),
+QUESTIONS = (Question("RaftNetwork and its rivals", raft_network),
              Question("the pause of a fallback", fallback),
              Question("rates on slow links", rates),
              Question("compression on a slow link", compression),
@@ -408,6 +416,8 @@ QUESTIONS = (Question("RaftNetwork beside TCP", raft_network),
              Question("the wait after a brief outage", gap),
              *(Question(f"CPU time with {depth} in flight", partial(cpu_time, depth))
                for depth in (1, 256)))
+# The README's figures come from these rows.
+HEADLINE_QUESTIONS = tuple(each for each in QUESTIONS if each.measure in (raft_network, rates))
 # The factors of these rows differ the most between runs.
 VARYING_QUESTIONS = (Question("C-Raft with 64 clients", partial(raft, 64)),
                      Question("the wait after a crash", crash),

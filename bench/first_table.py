@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Measures and prints the table of tools/benchmark. first_rows.py describes the rows.
 
-    bench/first_table.py DIRECTORY [--all-rows]    # DIRECTORY has the programs that CMake has built
+    bench/first_table.py DIRECTORY [--all-rows | --headlines]
 
+DIRECTORY has the programs that CMake has built. --headlines measures only the README's rows.
 Rows for which the machine lacks something are left out, with the reason. So are those whose
 measurement fails, and the exit status is then 1.
 """
@@ -21,6 +22,9 @@ from first_rows import Failed, Question, Row, Unavailable
 COLUMNS = 110
 # A smaller difference can change its side in the next run.
 DIFFERENCE_MIN = 0.05
+QUESTIONS = {(): first_rows.QUESTIONS,
+             ("--all-rows",): first_rows.QUESTIONS + first_rows.VARYING_QUESTIONS,
+             ("--headlines",): first_rows.HEADLINE_QUESTIONS}
 NOTES = """\
 RDMA is an emulated card, which shows Hawser's own time and not that of hardware. For commits,
 C-Raft has two members with a core each, rdma_spin_us_max=500, and its log in memory. For an
@@ -69,7 +73,8 @@ def report(answers: dict[str, list[Row] | Exception], is_busy: bool) -> str:
             left_out.setdefault(str(answer), []).append(subject)
         else:
             rows += answer
-    notes = [NOTES, *(row.note for row in rows if row.note),
+    # A row can appear for two baselines, with the same note.
+    notes = [NOTES, *dict.fromkeys(row.note for row in rows if row.note),
              *(f"Left out: {'; '.join(subjects)}. Reason: {reason}."
                for reason, subjects in left_out.items())]
     if is_busy:
@@ -87,13 +92,13 @@ def answer(question: Question, programs: pathlib.Path) -> list[Row] | Exception:
 
 
 def main() -> int:
-    flags = sys.argv[2:]
-    if len(sys.argv) < 2 or flags not in ([], ["--all-rows"]) or not os.path.isdir(sys.argv[1]):
+    flags = tuple(sys.argv[2:])
+    if len(sys.argv) < 2 or flags not in QUESTIONS or not os.path.isdir(sys.argv[1]):
         sys.exit(__doc__)
     programs = pathlib.Path(sys.argv[1]).absolute()
     os.environ["PATH"] += ":/usr/sbin"  # For tc.
     answers: dict[str, list[Row] | Exception] = {}
-    for question in first_rows.QUESTIONS + (first_rows.VARYING_QUESTIONS if flags else ()):
+    for question in QUESTIONS[flags]:
         print(f"== benchmark: measuring {question.subject}", flush=True)
         answers[question.subject] = answer(question, programs)
     failures = [each for each in answers.values() if isinstance(each, Failed)]

@@ -12,6 +12,8 @@ MEMBER_BUILDS = {"prefix": 'tools/install "$PREFIX"',
                     for raft in RAFTS}}
 PROGRAM_BUILDS = {
     "first": 'tools/benchmark --build\nln -sfn "$PWD/out/benchmark/bench" "$PROGRAMS/first"',
+    "conda": "tools/benchmark --conda --build\n"
+             'ln -sfn "$PWD/out/conda/benchmark/bench" "$PROGRAMS/conda"',
     "replicate": _FROM_BAZEL.format("//bench:replicate", "bench/replicate"),
     "codec": _FROM_BAZEL.format("//bench/codec", "bench/codec/codec"),
     "groups": _FROM_BAZEL.format("//bench/groups", "bench/groups/groups"),
@@ -56,12 +58,16 @@ def _compare(table: str, raft: str, contests: tuple[str, ...], flags: str) -> Ru
     return Run(f"{table}_{raft}", (raft,), 600, (f"{_driver('compare.py', raft)} {names} {flags}",))
 
 
+def _headlines(name: str, build: str, repeats: int) -> Run:
+    command = f"bench/first_table.py $PROGRAMS/{build} --headlines"
+    return Run(name, (build,), 600, (command,) * repeats, tables_min=repeats)
+
+
 def _transport(short: bool) -> Iterator[Run]:
     yield Run("first_table", ("first",), 600, ("bench/first_table.py $PROGRAMS/first",),
               keeps_text=True)
-    repeats = 1 if short else 5
-    yield Run("headlines", ("first",), 1500, ("bench/first_table.py $PROGRAMS/first",) * repeats,
-              tables_min=repeats)
+    yield _headlines("headlines", "first", 1 if short else 5)
+    yield _headlines("headlines_conda", "conda", 1 if short else 3)
     flags = "--seconds=0.02 " + ("--turns=2 --rounds=1" if short else "--turns=10 --rounds=7")
     yield Run("commits", ("replicate",), 300, tuple(
         f"$PROGRAMS/replicate --contestants={workload} {flags} --noprogress"
@@ -72,9 +78,10 @@ def _transport(short: bool) -> Iterator[Run]:
     # The leader has one core, and two followers share the other. Each stream is pinned to its
     # link, and tolerates long pauses.
     # A turn omits the entries that commit after its end, so it must last many times their latency.
-    yield Run("defaults", ("first",), 300, tuple(
+    yield Run("defaults", ("first",), 600, tuple(
         "HAWSER_CARD=$(mktemp -d) LD_PRELOAD=$PROGRAMS/first/libhawser_card.so "
-        "$PROGRAMS/first/replicate --contestants=hawser_rdma_network,hawser_network,tcp_network "
+        "$PROGRAMS/first/replicate --contestants=hawser_rdma_network,hawser_network,"
+        "grpc_batch_network,tcp_network,tcp_merged_network "
         f"--tls --placement=split --storage=copy {workload} --rounds={1 if short else 7} "
         "--noprogress"
         for workload in ("--entry_bytes=256,4096 --depth=1,64 --seconds=0.05 --turns=5",

@@ -5,6 +5,9 @@ from stored_results import (FIRST, Read, Row, find, first_cell, footer, load, ra
 
 # The words for the rows or columns of each table, by the names that the benchmark prints.
 _TRANSPORTS = {"hawser": "Hawser", "etcd": "etcd's formats", "grpc_batch": "gRPC stream"}
+_NETWORKS = {"hawser_rdma_network": "Hawser on RDMA", "hawser_network": "Hawser on gRPC",
+             "grpc_batch_network": "gRPC's library", "tcp_network": "TCP",
+             "tcp_merged_network": "TCP that merges"}
 # In the order of the printed tables.
 _WORKLOADS = ("64 B, 1 in flight", "64 B, 256 in flight", "TLS, 64 B, 1 in flight",
               "TLS, 64 B, 256 in flight", "4 KiB, 256 in flight", "64 KiB, 16 in flight")
@@ -57,19 +60,16 @@ def commits(read: Read) -> str:
 
 
 def defaults(read: Read) -> str:
-    def title(name: str) -> str:
-        return "TCP" if name.startswith("tcp") else "RDMA" if "rdma" in name else "gRPC"
-
     def cells(workload: str, rows: dict[str, Row]) -> list[str]:
-        return [workload, *(f"{rounded(row['p50 us'])} "
-                            f"({' to '.join(map(rounded, row['min-max'].split('-')))})"
-                            for row in rows.values())]
+        return [workload, *(f"{rounded(rows[name]['p50 us'])} "
+                            f"({' to '.join(map(rounded, rows[name]['min-max'].split('-')))})"
+                            for name in _NETWORKS)]
 
     result = load(read, "defaults")
     # The first table has the first workload.
     _, *workloads = zip(_DEFAULT_WORKLOADS, result.tables, strict=True)
     return table(
-        ("median commit in µs (range)", *map(title, replicated(result.tables[0]))),
+        ("median commit in µs (range)", *_NETWORKS.values()),
         (cells(workload, replicated(rows)) for workload, rows in workloads)) + footer(read, result)
 
 

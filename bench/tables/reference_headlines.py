@@ -7,15 +7,18 @@ import os
 import statistics
 
 from reference_rafts import RAFTS
-from stored_results import Read, caveat, first_cell, footer, load, systems, table, whole
+from stored_results import Read, Row, caveat, first_cell, footer, load, systems, table, whole
 
 # A figure whose runs differ by a larger factor is shown as a range.
 SPREAD_MAX = 1.25
-_TCP = "TCP with protobuf"
+LIBRARY = "gRPC's library"
+TCP = "TCP with protobuf"
+# The stored runs with Debian's libraries, and with those of conda-forge.
+_DEBIAN, _CONDA = "headlines", "headlines_conda"
 # The words for each load, and the rows of tools/benchmark with a place for the link.
-_LOADS = {"One client commits": "commit in us, {}, TLS, 1 client",
-          "64 clients commit": "commits/s, {}, TLS, 64 clients",
-          "Occasional writes commit": "commit in us, {}, TLS, occasional"}
+_LOADS = {"one client": "commit in us, {}, TLS, 1 client",
+          "64 clients": "commits/s, {}, TLS, 64 clients",
+          "occasional writes": "commit in us, {}, TLS, occasional"}
 _LINKS = ("RDMA", "gRPC")
 _CODEC = "codec: entries/s on 100 Mbit/s"
 _FORMATS = ("etcd's formats", "TCP with varints")
@@ -23,22 +26,36 @@ _FORMATS = ("etcd's formats", "TCP with varints")
 _ADAPTERS = (*(f"rates_{raft}" for raft in RAFTS), "syncs_libraft", "syncs_nuraft")
 
 
-def speeds(read: Read, name: str, baseline: str) -> list[float]:
-    """Returns how many times as fast as the baseline Hawser was in each run of a row."""
-    found = []
-    for rows in load(read, "headlines").tables:
-        row = next((row for row in rows
-                    if (first_cell(row), row["compared with"]) == (name, baseline)), None)
-        if not row:
-            raise ValueError(f"a run of headlines has no row {name}; run bench/rerun.py headlines")
-        ours, theirs = (float(row[title].replace(",", "")) for title in ("Hawser", "baseline"))
-        found.append(ours / theirs if "/s" in name else theirs / ours)
+def _rows(read: Read, result: str, name: str, baseline: str) -> list[Row]:
+    """Returns a row from each run of a stored result. A version can follow `baseline`."""
+    runs_of_result = load(read, result).tables
+    found = [row for rows in runs_of_result for row in rows
+             if first_cell(row) == name and row["compared with"].startswith(baseline)]
+    if len(found) != len(runs_of_result):
+        raise ValueError(f"a run of {result} does not compare {name} with {baseline}; "
+                         f"run bench/rerun.py {result}")
     return found
 
 
-def commit_speeds(read: Read, link: str) -> list[float]:
-    """Returns the speeds of all loads and runs on a link, relative to TCP."""
-    return [each for name in _LOADS.values() for each in speeds(read, name.format(link), _TCP)]
+def _speed(row: Row) -> float:
+    """Returns how many times as fast as the baseline Hawser was."""
+    ours, theirs = (float(row[title].replace(",", "")) for title in ("Hawser", "baseline"))
+    return ours / theirs if "/s" in first_cell(row) else theirs / ours
+
+
+def speeds(read: Read, name: str, baseline: str) -> list[float]:
+    """Returns Hawser's relative speed in each run of a row.
+
+    Of the two builds of gRPC's library, the one counts against which Hawser's median is lower.
+    """
+    results = (_DEBIAN, _CONDA) if baseline == LIBRARY else (_DEBIAN,)
+    return min(([_speed(row) for row in _rows(read, result, name, baseline)] for result in results),
+               key=statistics.median)
+
+
+def commit_speeds(read: Read, link: str, rival: str) -> list[float]:
+    """Returns the median speed of each load on a link, relative to a rival."""
+    return [statistics.median(speeds(read, name.format(link), rival)) for name in _LOADS.values()]
 
 
 def _figure(values: list[float]) -> str:
@@ -58,29 +75,46 @@ def _fallback(read: Read) -> str:
             f"{cuts} cuts lost {lost or 'no'} messages.")
 
 
+def _commits(read: Read) -> str:
+    """Returns the table of RaftNetwork and its rivals, and the versions of gRPC's library."""
+    debian, conda = (
+        _rows(read, result, _LOADS["one client"].format("gRPC"), LIBRARY)[0]["compared with"]
+        .removeprefix(f"{LIBRARY} ") for result in (_DEBIAN, _CONDA))
+    figures = table(
+        ("Hawser's speed ÷ the rival's", *_LOADS),
+        ([f"on {link}, against {words}",
+          *(_figure(speeds(read, name.format(link), rival)) for name in _LOADS.values())]
+         for rival, words in ((LIBRARY, LIBRARY), (TCP, "TCP")) for link in _LINKS))
+    return (f"{figures}\nEach figure against gRPC's library is the lower one of two, with Debian's "
+            f"gRPC {debian} and with conda-forge's {conda}.\n")
+
+
 def transport(read: Read) -> str:
     """Returns the figures of RaftNetwork, the fallback and the codec."""
-    def commits(words: str, name: str) -> str:
-        rdma, grpc = (_figure(speeds(read, name.format(link), _TCP)) for link in _LINKS)
-        return (f"- {words} {rdma} times as fast on RDMA as on TCP. "
-                f"gRPC reaches {grpc} of TCP's speed.\n")
-
     etcd, varints = (_figure(speeds(read, _CODEC, each)) for each in _FORMATS)
-    return ("".join(commits(*each) for each in _LOADS.items()) + f"\n{_fallback(read)}\n"
+    return (f"{_commits(read)}\n{_fallback(read)}\n"
             "The codec was measured with entries of 64 bytes at 100 Mbit/s. "
             f"It carries {etcd} times as many entries as etcd's formats. "
             f"It carries {varints} times as many as plain varints.\n")
 
 
+def _runs_of(read: Read, result: str, rows: list[tuple[str, str]]) -> str:
+    """Returns a table with each run of these rows, which are pairs of a name and a baseline."""
+    stored = load(read, result)
+    found = (_rows(read, result, *row) for row in rows)
+    return table(
+        ("baseline and row", *(f"run {i + 1}" for i in range(len(stored.tables)))),
+        ([f"{each[0]['compared with']}: {first_cell(each[0])}",
+          *(f"{_speed(row):.2f}" for row in each)] for each in found)) + footer(read, stored)
+
+
 def runs(read: Read) -> str:
     """Returns each run of the rows that the README shows, for bench/RESULTS.md."""
-    rows = [*((name.format(link), _TCP) for name in _LOADS.values() for link in _LINKS),
-            *((_CODEC, each) for each in _FORMATS)]
-    result = load(read, "headlines")
-    return table(
-        ("baseline and row", *(f"run {i + 1}" for i in range(len(result.tables)))),
-        ([f"{baseline}: {name}", *(f"{each:.2f}" for each in speeds(read, name, baseline))]
-         for name, baseline in rows)) + footer(read, result)
+    library, tcp = ([(name.format(link), rival) for name in _LOADS.values() for link in _LINKS]
+                    for rival in (LIBRARY, TCP))
+    debian = _runs_of(read, _DEBIAN, [*library, *tcp, *((_CODEC, each) for each in _FORMATS)])
+    return (f"{debian}\nIn the following runs, all transports have the compiler and the libraries "
+            f"of conda-forge.\n\n{_runs_of(read, _CONDA, [*library, *tcp])}")
 
 
 def sources(read: Read) -> list[str]:

@@ -65,7 +65,8 @@ class FirstTableTest(unittest.TestCase):
             series = dict.fromkeys(("hawser_poll", "tcp_short", "etcd"), [1] * 10)
             with unittest.mock.patch.multiple(
                     first_rows, _need_slow_links=unittest.mock.Mock(),
-                    _replicate=unittest.mock.Mock(side_effect=[(series, each) for each in limits])):
+                    _replicate=unittest.mock.Mock(
+                        side_effect=[(series, each, "") for each in limits])):
                 return first_rows.rates(pathlib.Path("/nowhere"))[0].note
 
         self.assertEqual(note("nothing", "nothing"), "")
@@ -80,31 +81,42 @@ class FirstTableTest(unittest.TestCase):
         self.assertEqual((row.ours, row.theirs), (22, 202))
         self.assertIn("in 5 cuts of RDMA: 0, and 5 with keepalives only", row.note)
 
-    def commit_row(self, error: str) -> first_rows.Row:
-        """Returns the row of a run in which RDMA's second round was left out."""
+    def commit_rows(self, error: str) -> list[first_rows.Row]:
+        """Returns the rows of a run in which RDMA's second round was left out."""
         def measured(name: str, number: int, us: float, why: str = "") -> dict[str, object]:
             return {"workload": {"contestant": name}, "round": number, "turn": 1,
                     "metrics": {"p50_us": us, "entries_per_second": 1 / us},
                     "left_out_because": why}
 
+        factors = (("hawser_network", 5), ("tcp_network", 10), ("grpc_batch_network", 15))
         results = {"error": error, "summary": [{"limited_by": "nothing"}],
+                   "libraries": "gRPC 1.83.1, protobuf 7.35.1",
                    "left_out": [measured("hawser_rdma_network", 2, 99, "cut")],
                    "measurements": [
                        *(measured("hawser_rdma_network", i, i) for i in range(1, 26) if i != 2),
-                       *(measured(name, i, 10 * i) for i in range(1, 26)
-                         for name in ("hawser_network", "tcp_network"))]}
+                       *(measured(name, i, factor * i) for i in range(1, 26)
+                         for name, factor in factors)]}
         with unittest.mock.patch.multiple(first_rows, _card_for_polling=str,
                                           _json_of=lambda *_: results):
-            return first_rows.raft_network(pathlib.Path("programs"))[0]
+            return first_rows.raft_network(pathlib.Path("programs"))
+
+    def test_both_links_are_compared_with_each_rival_at_each_load(self) -> None:
+        rows = self.commit_rows(error="")
+        self.assertEqual([(row.baseline, first_table.verdict(row)[0]) for row in rows],
+                         [("gRPC's library 1.83", each) for each in ("15.0x better", "3.0x better")]
+                         * 3 + [("TCP with protobuf", each)
+                                for each in ("10.0x better", "2.0x better")] * 3)
+        self.assertEqual([row.name for row in rows[:6]], [row.name for row in rows[6:]])
 
     def test_round_with_a_fallback_is_left_out_for_the_baseline_too(self) -> None:
-        row = self.commit_row(error="")
-        self.assertEqual(first_table.verdict(row), ("10.0x better", "10.0-10.0"))
-        self.assertIn("1 of 25 measurements were left out", row.note)
+        rows = self.commit_rows(error="")
+        self.assertEqual(first_table.verdict(rows[0]), ("15.0x better", "15.0-15.0"))
+        text = first_table.report({"": rows}, is_busy=False)
+        self.assertEqual(text.count("1 client: 1 of 25 measurements were left out"), 1)
 
     def test_complete_rounds_of_a_failed_run_give_no_row(self) -> None:
         with self.assertRaisesRegex(first_rows.Failed, "the leader exited"):
-            self.commit_row(error="the leader exited")
+            self.commit_rows(error="the leader exited")
 
     def test_failed_program_leaves_its_rows_out(self):
         with self.assertRaises(first_rows.Failed):
