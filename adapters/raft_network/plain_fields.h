@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <string>
+#include <tuple>
 #include <type_traits>
 #include <utility>
 #include <vector>
@@ -99,10 +100,7 @@ struct PlainFields : raft_network_internal::CommonFields<Message> {
   // are its context.
   static absl::Status GetFurther(const Message& message, MessageType type, FurtherFields* further) {
     if (absl::Status status = CheckLocalFields(message, type); !status.ok()) return status;
-    const uint64_t numbers[] = {
-        NumberIn<field::vote>(message), NumberIn<field::commit_term>(message),
-        NumberIn<field::request_snapshot>(message), NumberIn<field::priority>(message)};
-    if ((numbers[0] | numbers[1] | numbers[2] | numbers[3]) != 0) {
+    if (const Numbers numbers = FurtherNumbersOf(message); numbers != Numbers()) {
       further->of_message = absl::StrJoin(numbers, ";");
     }
     if constexpr (kEntriesHaveContext) {
@@ -131,7 +129,14 @@ struct PlainFields : raft_network_internal::CommonFields<Message> {
            ParseNumber<field::priority>(parts[3], message);
   }
 
+  // Returns true if GetFurther would succeed, and store nothing in `of_message`.
+  static bool HasFurtherOnlyInEntries(const Message& message, MessageType type,
+                                      raft_network_internal::IsCommon) {
+    return CheckLocalFields(message, type).ok() && FurtherNumbersOf(message) == Numbers();
+  }
+
  private:
+  using Numbers = std::tuple<uint64_t, uint64_t, uint64_t, uint64_t>;
   using field = raft_network_internal::field;
   using Voters = raft_network_internal::VotersField<
       decltype(std::declval<Message>().snapshot.metadata.conf_state)>;
@@ -150,6 +155,11 @@ struct PlainFields : raft_network_internal::CommonFields<Message> {
       return absl::InvalidArgumentError("it has a snapshot, but not the type of MsgSnap, 7");
     }
     return absl::OkStatus();
+  }
+
+  static Numbers FurtherNumbersOf(const Message& message) {
+    return {NumberIn<field::vote>(message), NumberIn<field::commit_term>(message),
+            NumberIn<field::request_snapshot>(message), NumberIn<field::priority>(message)};
   }
 
   // Returns a number of `part`, or 0 if its type lacks that field.

@@ -16,6 +16,7 @@
 //
 // docs/many_groups.md is the guide, and examples/shards.cc is a whole program.
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -69,7 +70,7 @@ class RaftGroups {
   };
 
   explicit RaftGroups(Settings settings)
-      : reused_(settings.threads), node_(Convert(std::move(settings))) {
+      : spares_(std::max(settings.threads, 0)), node_(Convert(std::move(settings))) {
     raft_network_internal::RequireConvertible<Message, Fields>();
   }
   // No thread may be inside another method.
@@ -122,9 +123,9 @@ class RaftGroups {
   // (there is no transport).
   absl::Status AddGroup(GroupId group, int thread, Raft raft) {
     auto callbacks = raft_network_internal::TakePlainCallbacks(&raft);
-    return node_.AddGroup(
-        group, thread, std::move(callbacks),
-        std::make_unique<raft_network_internal::ConvertedRaft<Message, Fields>>(&raft, &reused_));
+    return node_.AddGroup(group, thread, std::move(callbacks),
+                          std::make_unique<raft_network_internal::ConvertedRaft<Message, Fields>>(
+                              &raft, spares_.data()));
   }
 
   // Forgets this node's replica of `group`, and cancels its snapshots. Only the group's thread may
@@ -202,7 +203,7 @@ class RaftGroups {
     return converted;
   }
 
-  raft_network_internal::ReusedMessages<Message, Fields> reused_;
+  std::vector<raft_network_internal::SpareEntries<Message, Fields>> spares_;  // By thread.
   raft_network_internal::GroupNode node_;
 };
 

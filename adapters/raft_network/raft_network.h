@@ -72,7 +72,7 @@ class RaftNetwork {
     Raft raft = raft_;
     raft_network_internal::PlainCallbacks plain = raft_network_internal::TakePlainCallbacks(&raft);
     std::unique_ptr<raft_network_internal::PortedRaft> converted =
-        std::make_unique<raft_network_internal::ConvertedRaft<Message, Fields>>(&raft, &reused_);
+        std::make_unique<raft_network_internal::ConvertedRaft<Message, Fields>>(&raft, &spare_);
     return single_.Create(std::move(options), std::move(plain), std::move(converted));
   }
 
@@ -158,7 +158,7 @@ class RaftNetwork {
   static constexpr GroupId kGroup = raft_network_internal::SingleGroupNode::kGroup;
 
   const Raft raft_;
-  raft_network_internal::ReusedMessages<Message, Fields> reused_{/*threads=*/1};
+  raft_network_internal::SpareEntries<Message, Fields> spare_;
   raft_network_internal::SingleGroupNode single_;
 };
 

@@ -20,12 +20,17 @@ Type TypeOf(const T& part) {
   return static_cast<Type>(std::min<uint64_t>(number, UINT8_MAX));
 }
 
-// As a member of CommonFields, this would hide an application's function of the same name.
 template <typename Entry>
-void CopyEntry(const EntryView& view, Entry* entry) {
+void CopyNumbers(const EntryView& view, Entry* entry) {
   SetNumber<field::term>(entry, view.term);
   SetNumber<field::index>(entry, view.index);
   SetNumber<TypeField<Entry>>(entry, static_cast<uint64_t>(view.type));
+}
+
+// As a member of CommonFields, this would hide an application's function of the same name.
+template <typename Entry>
+void CopyEntry(const EntryView& view, Entry* entry) {
+  raft_network_internal::CopyNumbers(view, entry);
   SetBytes<field::data>(entry, view.data);
 }
 

@@ -14,6 +14,7 @@
 
 #include "absl/status/status.h"
 #include "adapters/raft_network/further_fields.h"
+#include "adapters/raft_network/internal/entry_rests.h"
 #include "adapters/raft_network/internal/field_names.h"
 #include "adapters/raft_network/internal/further_wire.h"
 #include "adapters/raft_network/plain_fields.h"
@@ -34,6 +35,9 @@ using OnHeap = std::enable_if_t<std::is_same_v<typename Container::allocator_typ
 template <typename Message>
 using EntriesOnHeap = std::void_t<OnHeap<decltype(Message::entries)>,
                                   OnHeap<decltype(std::declval<Message>().entries.begin()->data)>>;
+
+template <typename Entry>
+using ContextOnHeap = OnHeap<decltype(Entry::context)>;
 
 template <typename Message>
 using SnapshotAllocator = typename decltype(std::declval<Message>().snapshot.data)::allocator_type;
@@ -111,20 +115,13 @@ class Conversion {
 
   // Adds the further fields of `message` to `view`, which ViewOf has made with `storage->entries`.
   static absl::Status AddFurther(const Message& message, ViewStorage* storage, MessageView* view) {
-    if (absl::Status status = Find(message, *view, storage); !status.ok()) return status;
-    const bool own_types = HasEntryTypeFrom(kFirstOwnType, *view);
-    if (!own_types && !HasBytes(storage->further) && !HasBytes(storage->beside)) {
-      return absl::OkStatus();
+    if constexpr (kInherits && kDetected<CommonViewOf, Fields, Message>) {
+      if (!HasEntryTypeFrom(kFirstOwnType, *view) &&
+          raft_network_internal::PutRestsOfEntries(message, *view, storage)) {
+        return absl::OkStatus();
+      }
     }
-    if (kInherits && !own_types && !HasUnknownFields(*view) &&
-        FitsEntries(storage->beside, *view)) {
-      PutFurther(&storage->beside, &storage->entries, view);
-      return absl::OkStatus();
-    }
-    if (absl::Status status = CheckRoom(*storage, *view); !status.ok()) return status;
-    if (HasBytes(storage->further)) PutFurther(&storage->further, &storage->entries, view);
-    if (own_types || HasBytes(storage->beside)) PutCompanions(storage, view);
-    return absl::OkStatus();
+    return AddAnyFurther(message, storage, view);
   }
 
   // Like AddFurther, but never copies the data of a snapshot, which protobuf could not serialize
@@ -199,6 +196,25 @@ class Conversion {
   static_assert(kHasFurther || kHasDefault || !kIsProtobuf<Message>,
                 "Hawser cannot find the further fields of a class with other names, so Fields "
                 "needs GetFurther and SetFurther, as protobuf_fields.h declares them");
+
+  // Implements AddFurther for each conversion and each message.
+  static absl::Status AddAnyFurther(const Message& message, ViewStorage* storage,
+                                    MessageView* view) {
+    if (absl::Status status = Find(message, *view, storage); !status.ok()) return status;
+    const bool own_types = HasEntryTypeFrom(kFirstOwnType, *view);
+    if (!own_types && !HasBytes(storage->further) && !HasBytes(storage->beside)) {
+      return absl::OkStatus();
+    }
+    if (kInherits && !own_types && !HasUnknownFields(*view) &&
+        FitsEntries(storage->beside, *view)) {
+      PutFurther(&storage->beside, &storage->entries, view);
+      return absl::OkStatus();
+    }
+    if (absl::Status status = CheckRoom(*storage, *view); !status.ok()) return status;
+    if (HasBytes(storage->further)) PutFurther(&storage->further, &storage->entries, view);
+    if (own_types || HasBytes(storage->beside)) PutCompanions(storage, view);
+    return absl::OkStatus();
+  }
 
   // Stores the application's bytes in `storage->further`, and those of the default conversion in
   // `storage->beside`.

@@ -18,6 +18,7 @@
 #include "adapters/raft_network/internal/conversion.h"
 #include "adapters/raft_network/internal/further_wire.h"
 #include "adapters/raft_network/internal/ported_raft.h"
+#include "adapters/raft_network/internal/spare_entries.h"
 #include "adapters/raft_network/internal/struct_check.h"
 #include "adapters/raft_network/internal/type_numbers.h"
 #include "adapters/raft_network/raft_callbacks.h"
@@ -85,82 +86,25 @@ Conveyed Convey(const MessageView& view, const Use& use) {
   return Conveyed::kYes;
 }
 
-// The message objects that the threads of one network use again. Protobuf keeps the memory of the
-// entries that it clears. The messages of other conversions are always new.
-template <typename Message, typename Fields,
-          bool = kIsProtobuf<Message>&& std::is_same_v<Fields, DefaultFields<Message>>>
-class ReusedMessages {
- public:
-  explicit ReusedMessages(int) {}
-  Message* Read(int, const MessageView&) { return nullptr; }
-};
-
-template <typename Message, typename Fields>
-class ReusedMessages<Message, Fields, true> {
- public:
-  explicit ReusedMessages(int threads) : places_(threads > 0 ? threads : 0) {}
-
-  // Returns the object of `thread` with the fields of `view`, or null if `view` needs a new one.
-  Message* Read(int thread, const MessageView& view) {
-    if (view.type == MessageType::kSnap || view.snapshot != nullptr ||
-        view.entries.size() > kEntriesMax || view.context.size() > kBytesMax ||
-        HasRareFields(view)) {
-      return nullptr;
-    }
-    Message* const message = &places_[thread].message;
-    const auto fill = [&] { return Fill(view, message) ? message : nullptr; };
-    return UnlessNoMemory(fill, []() -> Message* { return nullptr; });
-  }
-
- private:
-  // These limit the memory that an object keeps.
-  static constexpr size_t kEntriesMax = 64;
-  static constexpr size_t kBytesMax = 16 << 10;
-
-  struct alignas(64) Place {
-    Message message;
-  };
-
-  static bool Fill(const MessageView& view, Message* message) {
-    message->Clear();
-    raft_network_internal::CopyHead(view, message);
-    for (const EntryView& each : view.entries) {
-      if (each.data.size() > kBytesMax) return false;
-      auto* const entry = message->add_entries();
-      SetNumber<field::term>(entry, each.term);
-      SetNumber<field::index>(entry, each.index);
-      SetNumber<TypeField<EntryOf<Message>>>(entry, static_cast<uint64_t>(each.type));
-      if constexpr (std::is_same_v<ValueOf<field::data, EntryOf<Message>>, std::string>) {
-        entry->mutable_data()->assign(each.data.data(), each.data.size());
-      } else {
-        SetBytes<field::data>(entry, each.data);
-      }
-    }
-    return true;
-  }
-
-  std::vector<Place> places_;
-};
-
 // The callbacks of one replica in which messages occur.
 template <typename Message, typename Fields>
 class ConvertedRaft final : public PortedRaft {
  public:
   using Callbacks = RaftCallbacks<Message>;
 
-  // `reused` must outlive this object.
-  ConvertedRaft(Callbacks* raft, ReusedMessages<Message, Fields>* reused)
-      : reused_(reused),
+  // `spares` has an element for each thread, and must outlive this object.
+  ConvertedRaft(Callbacks* raft, SpareEntries<Message, Fields>* spares)
+      : spares_(spares),
         step_(std::move(raft->step)),
         step_snapshot_(std::move(raft->step_snapshot)),
         find_snapshot_(std::move(raft->find_snapshot)),
         store_(std::move(raft->store)) {}
 
-  Conveyed Step(int thread, const MessageView& view) override {
-    Message* const reused = reused_->Read(thread, view);
-    if (reused == nullptr) return Convey<Message, Fields>(view, step_);
-    step_(std::move(*reused));
-    return Conveyed::kYes;
+  Conveyed Step([[maybe_unused]] int thread, const MessageView& view) override {
+    if constexpr (CanUseSpareEntries<Message, Fields>()) {
+      if (!view.entries.empty() && StepWith(&spares_[thread], view)) return Conveyed::kYes;
+    }
+    return Convey<Message, Fields>(view, step_);
   }
 
   std::unique_ptr<PortedSnapshot> BeginSnapshot(const MessageView& view) const override;
@@ -171,7 +115,18 @@ class ConvertedRaft final : public PortedRaft {
   const auto& store() const { return store_; }
 
  private:
-  ReusedMessages<Message, Fields>* const reused_;
+  // Returns false if `view` needs new entries.
+  bool StepWith(SpareEntries<Message, Fields>* spare, const MessageView& view) {
+    Message message{};
+    if (!UnlessNoMemory([&] { return spare->Fill(view, &message); }, [] { return false; })) {
+      return false;
+    }
+    step_(std::move(message));
+    spare->TakeBack(view, &message);  // NOLINT(bugprone-use-after-move)
+    return true;
+  }
+
+  SpareEntries<Message, Fields>* const spares_;
   const decltype(Callbacks::step) step_;
   const decltype(Callbacks::step_snapshot) step_snapshot_;
   const decltype(Callbacks::find_snapshot) find_snapshot_;

@@ -5,6 +5,7 @@
 // a plain struct has members, and ports spell some of the names differently.
 
 #include <cstdint>
+#include <string>
 #include <type_traits>
 #include <utility>
 
@@ -142,6 +143,20 @@ void SetBytes(T* part, absl::string_view bytes) {
   // From iterators of another type, a vector would copy one byte at a time.
   const auto* const begin = reinterpret_cast<const typename Bytes::value_type*>(bytes.data());
   Field::Set(part, Bytes(begin, begin + bytes.size()));
+}
+
+// Stores `bytes` in a std::string or a vector of bytes, in the memory that it has.
+template <typename Bytes>
+void AssignBytes(absl::string_view bytes, Bytes* to) {
+  const auto* const begin = reinterpret_cast<const typename Bytes::value_type*>(bytes.data());
+  if constexpr (std::is_same_v<Bytes, std::string>) {
+    // With too little memory, `assign` is slower than a new string, and doubles the capacity.
+    if (to->capacity() < bytes.size()) return void(*to = std::string(begin, bytes.size()));
+    to->clear();
+    to->append(begin, bytes.size());
+  } else {
+    to->assign(begin, begin + bytes.size());
+  }
 }
 
 }  // namespace hawser::raft_network_internal

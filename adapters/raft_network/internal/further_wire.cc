@@ -8,7 +8,6 @@
 namespace hawser::raft_network_internal {
 namespace {
 
-constexpr absl::string_view kFurtherTag = "\xfa\x7f";
 constexpr absl::string_view kCompanionTag = "\xea\x7f";
 
 // The `unknown_fields` of a message that has an entry with a type above 2. The default conversions

@@ -27,6 +27,7 @@ struct ViewStorage {
   FurtherFields further;  // Of the application. Travels in `unknown_fields`.
   FurtherFields beside;   // Of the default conversion. Travels there too, or else in companions.
   std::vector<absl::string_view> companions;
+  std::vector<char> rests;  // Takes the place of `beside` if only entries have further fields.
 };
 
 // The further fields of a received message. Both have an element for each entry, or no bytes.
@@ -75,6 +76,44 @@ inline bool HasEntryTypeFrom(uint8_t type, const MessageView& view) {
 }
 
 inline constexpr uint8_t kFirstOwnType = 3;
+
+inline constexpr absl::string_view kFurtherTag = "\xfa\x7f";
+
+// Adds further fields to the entries of a ViewStorage, and keeps their bytes in `rests`.
+class RestWriter {
+ public:
+  // The fields of all entries have at most `bytes_max` bytes.
+  RestWriter(ViewStorage* storage, size_t bytes_max) : storage_(storage), bytes_max_(bytes_max) {}
+
+  // Returns where the `bytes` bytes of the next entry must be written, or null if there are none.
+  char* Next(size_t bytes) {
+    EntryView& entry = storage_->entries[position_++];
+    if (bytes == 0) return nullptr;
+    if (free_ == nullptr) Allocate();
+    char* const field = free_;
+    free_ += kFurtherTag.copy(free_, kFurtherTag.size());
+    size_t length = bytes;
+    for (; length > 0x7f; length >>= 7) *free_++ = static_cast<char>(length | 0x80);
+    *free_++ = static_cast<char>(length);
+    free_ += bytes;
+    entry.unknown_fields = {field, static_cast<size_t>(free_ - field)};
+    return free_ - bytes;
+  }
+
+ private:
+  static constexpr size_t kHeadBytesMax = kFurtherTag.size() + 10;
+
+  void Allocate() {
+    const size_t bytes = bytes_max_ + kHeadBytesMax * storage_->entries.size();
+    if (storage_->rests.size() < bytes) storage_->rests.resize(bytes);
+    free_ = storage_->rests.data();
+  }
+
+  ViewStorage* const storage_;
+  const size_t bytes_max_;
+  size_t position_ = 0;
+  char* free_ = nullptr;
+};
 
 // Makes `bytes` the value of a protobuf field, and returns a view of that field.
 absl::string_view Wrap(absl::string_view tag, std::string* bytes);

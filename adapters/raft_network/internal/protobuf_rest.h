@@ -54,6 +54,11 @@ class KnownFields {
   // Returns true if SizeIn is right for T, which it is not for types such as fixed64.
   static bool HaveUsualSizes() { return (HasUsualSize<Fields>() && ...); }
 
+  // Returns true if these fields have the lowest numbers, so that they are serialized first.
+  static bool ComeFirst() {
+    return ((TagOf<T>(&SetToOne<Fields>) / 8 <= sizeof...(Fields)) && ...);
+  }
+
   static constexpr bool kExist = (kHas<Fields, T> && ...);
 
   // Lets `filter` drop those of these fields that `part` has.
@@ -117,6 +122,21 @@ using IfKnownNames =
 template <typename Message>
 inline constexpr bool kHasKnownNames = kDetected<IfKnownNames, Message>;
 
+template <typename Entry>
+using IfStringContext = std::enable_if_t<
+    std::is_same_v<ValueOf<field::context, Entry>, std::string> &&
+    std::is_same_v<decltype(std::declval<Entry&>().mutable_context()), std::string*>>;
+template <typename Entry>
+inline constexpr bool kHasStringContext = kDetected<IfStringContext, Entry>;
+
+// Returns true if the sizes that KnownFields computes are right for Message and its entries.
+template <typename Message>
+bool HasUsualSizes() {
+  static const bool kAreUsual =
+      KnownOfMessage<Message>::HaveUsualSizes() && KnownOfEntry<EntryOf<Message>>::HaveUsualSizes();
+  return kAreUsual;
+}
+
 template <typename T>
 using Reflection = decltype(std::declval<const T&>().GetReflection());
 
@@ -165,6 +185,14 @@ template <typename Snapshot>
 size_t KnownSizeOfSnapshot(const Snapshot& snapshot) {
   const size_t data = KnownFields<Snapshot, field::data>::SizeIn(snapshot);
   return snapshot.has_metadata() ? data + NestedSize(snapshot.metadata().ByteSizeLong()) : data;
+}
+
+// Returns the serialized size of `message` without its entries, if it has no further fields.
+template <typename Message>
+size_t KnownSizeOfMessage(const Message& message, bool is_snap) {
+  const size_t size = KnownOfMessage<Message>::SizeIn(message);
+  if (!message.has_snapshot() || (!is_snap && HasSnapshot(message))) return size;
+  return size + NestedSize(KnownSizeOfSnapshot(message.snapshot()));
 }
 
 // The next three functions need the cached sizes that ByteSizeLong sets.
@@ -228,24 +256,20 @@ bool FindFurther(const Message& message, bool is_snap, FurtherFields* further,
                  size_t bytes_max = kSerializedBytesMax) {
   if (IsOrdinary(message)) return true;
   using Entry = EntryOf<Message>;
-  static const bool kUsualSizes =
-      KnownOfMessage<Message>::HaveUsualSizes() && KnownOfEntry<Entry>::HaveUsualSizes();
+  const bool has_usual_sizes = HasUsualSizes<Message>();
   const size_t size = message.ByteSizeLong();  // Also sets the cached sizes of the entries.
-  size_t known = KnownOfMessage<Message>::SizeIn(message);
+  size_t known = KnownSizeOfMessage(message, is_snap);
   for (int i = 0; i < message.entries_size(); ++i) {
     const Entry& entry = message.entries(i);
     const size_t entry_size =
         size > bytes_max ? entry.ByteSizeLong() : static_cast<size_t>(entry.GetCachedSize());
     known += NestedSize(entry_size);
-    if (kUsualSizes && entry_size == KnownOfEntry<Entry>::SizeIn(entry)) continue;
+    if (has_usual_sizes && entry_size == KnownOfEntry<Entry>::SizeIn(entry)) continue;
     if (entry_size > bytes_max) return false;
     further->of_entries.resize(message.entries_size());
     FindRestOfEntry(entry, &further->of_entries[i]);
   }
-  if (message.has_snapshot() && (is_snap || !HasSnapshot(message))) {
-    known += NestedSize(KnownSizeOfSnapshot(message.snapshot()));
-  }
-  if (kUsualSizes && size == known) return true;
+  if (has_usual_sizes && size == known) return true;
   std::optional<std::string> rest = size > bytes_max
                                         ? RestOfHugeMessage(message, is_snap, bytes_max)
                                         : RestOfMessage(message, is_snap);

@@ -26,13 +26,13 @@ struct LoneGroups {
     raft.report_snapshot = [](uint64_t, bool) {};
     raft.on_removed = [] {};
     PlainCallbacks callbacks = TakePlainCallbacks(&raft);
-    auto converted = std::make_unique<ConvertedRaft<Message, Fields>>(&raft, &reused);
+    auto converted = std::make_unique<ConvertedRaft<Message, Fields>>(&raft, &spare);
     EXPECT_TRUE(groups.AddGroup(group, 0, std::move(callbacks), std::move(converted)).ok());
   }
 
   using Fields = DefaultFields<Message>;
 
-  ReusedMessages<Message, Fields> reused{/*threads=*/1};
+  SpareEntries<Message, Fields> spare;
   Groups groups{GroupSettings()};
 };
 
