@@ -158,6 +158,19 @@ TEST_F(TlsStreamTest, ReadWithoutBytesIsBlockedDespiteErrorOfAnotherUserOfOpenSs
   EXPECT_EQ(ReceiveAtClient(), IoResult::kBlocked) << client_->error();
 }
 
+TEST_F(TlsStreamTest, ErrorOfAnotherUserOfOpenSslChangesNoWriteAndNoEnd) {
+  Connect(ca_.IssueNode(1));
+  ASSERT_EQ(ShakeHands(), IoResult::kDone);
+  ERR_raise(ERR_LIB_SSL, SSL_R_SSLV3_ALERT_BAD_CERTIFICATE);
+  Send("text");
+  ERR_clear_error();
+  EXPECT_EQ(ReceiveAtServer(), "text");
+  SSL_shutdown(server_);
+  ERR_raise(ERR_LIB_SSL, SSL_R_SSLV3_ALERT_BAD_CERTIFICATE);
+  EXPECT_EQ(ReceiveAtClient(), IoResult::kClosed) << client_->error();
+  EXPECT_FALSE(client_->unauthenticated());
+}
+
 TEST_F(TlsStreamTest, SmallSegmentsAreSentInOneRecord) {
   Connect(ca_.IssueNode(1));
   ASSERT_EQ(ShakeHands(), IoResult::kDone);
@@ -171,8 +184,10 @@ TEST_F(TlsStreamTest, DamagedRecordIsReportedToBothEnds) {
   ASSERT_EQ(ShakeHands(), IoResult::kDone);
   const std::string record = std::string("\x17\3\3\0\x20", 5) + std::string(32, 'x');
   ASSERT_EQ(write(server_socket_, record.data(), record.size()), 37);
+  ERR_raise(ERR_LIB_SSL, SSL_R_NO_SHARED_CIPHER);  // Is left by another user of OpenSSL.
   EXPECT_EQ(ReceiveAtClient(), IoResult::kFailed);
   EXPECT_EQ(client_->error().find("TLS failed: "), 0u) << client_->error();
+  EXPECT_NE(client_->error().find("record"), std::string::npos) << client_->error();
   // The application may use OpenSSL on the same thread.
   EXPECT_EQ(ERR_peek_error(), 0u);
   EXPECT_EQ(ReceiveAtServer(), "");
