@@ -92,7 +92,7 @@ class Arrivals {
   void Swap(Arrivals* other) {
     arrivals_.swap(other->arrivals_);
     parcels_.swap(other->parcels_);
-    kept_.swap(other->kept_);
+    if (!other->kept_.empty()) kept_.swap(other->kept_);
     if (other->indexed_ == 0) return;
     positions_.swap(other->positions_);
     std::swap(indexed_, other->indexed_);

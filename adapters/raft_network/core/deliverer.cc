@@ -42,7 +42,8 @@ void Deliverer::Deliver(int thread, int64_t patience_ns) {
     HandleAll(thread, &arrivals);
     patience_ns = 0;
   }
-  WarnOf(inboxes_->Await(thread, patience_ns));
+  const Dropped dropped = inboxes_->Await(thread, patience_ns);
+  if (ABSL_PREDICT_FALSE(dropped.overflow > 0 || dropped.unknown.has_value())) WarnOf(dropped);
   HandleAll(thread, &arrivals);
 }
 
@@ -184,7 +185,7 @@ ABSL_ATTRIBUTE_NOINLINE void Deliverer::WarnOf(Conveyed result, GroupId group,
                    " is dropped, because it has a field that this node cannot read"));
 }
 
-void Deliverer::WarnOf(const Dropped& dropped) {
+ABSL_ATTRIBUTE_NOINLINE void Deliverer::WarnOf(const Dropped& dropped) {
   if (dropped.overflow > 0) {
     context_->warnings.Repeat("overflow",
                               absl::StrCat("the Raft is too slow, so its queue has dropped ",

@@ -1,9 +1,11 @@
 #include "adapters/raft_network/core/fast_elections.h"
 
+#include "absl/base/attributes.h"
+
 namespace hawser::raft_network_internal {
 
-void LookForLeader(const Context& context, Replica* replica, NodeId node,
-                   const MessageView& message) {
+ABSL_ATTRIBUTE_NOINLINE void LookForLeader(const Context& context, Replica* replica, NodeId node,
+                                           const MessageView& message) {
   WatchedLeader& leader = replica->leader();
   if (leader.is_reported && message.term <= leader.term) return;
   const RaftState state = replica->callbacks().state();

@@ -80,7 +80,7 @@ void GroupNode::SetMembers(GroupId group, const Configuration& lists, uint64_t i
   groups_->SetMembers(group, lists, index);
 }
 
-void GroupNode::Deliver(int thread, std::chrono::nanoseconds patience) {
+[[gnu::flatten]] void GroupNode::Deliver(int thread, std::chrono::nanoseconds patience) {
   groups_->Deliver(thread, patience.count());
 }
 

@@ -16,6 +16,7 @@ Inboxes::Inboxes(const Context* context)
 
 bool Inboxes::Add(const SharedReplica& replica) {
   const std::lock_guard<std::mutex> lock(mutex_);
+  if (context_->settings.kind == GroupSettings::Kind::kSingleGroup) only_replica_ = replica;
   return routes_.try_emplace(replica->group(), Route{replica, replica->thread(), {}}).second;
 }
 
@@ -156,9 +157,11 @@ ABSL_ATTRIBUTE_NOINLINE void Inboxes::OpenBundle(Inbox* inbox, NodeId from, cons
 }
 
 void Inboxes::AnnounceLater(Inbox* inbox, std::unique_lock<std::mutex>* lock) {
-  // The thread usually runs the event loop itself.
-  if (polls_.load(std::memory_order_relaxed)) return Announce(inbox, lock);
   if (inbox->has_work.load(std::memory_order_relaxed) || inbox->is_unannounced) return;
+  // A single thread that does not sleep usually runs the event loop itself.
+  if (inboxes_.size() == 1 && !inbox->is_asleep && !context_->settings.wake) {
+    return Announce(inbox, lock);
+  }
   inbox->is_unannounced = true;
   unannounced_.push_back(inbox);
 }
@@ -174,8 +177,9 @@ void Inboxes::AnnounceMessages() {
 void Inboxes::Announce(Inbox* inbox, std::unique_lock<std::mutex>* lock) {
   if (inbox->has_work.load(std::memory_order_relaxed)) return;
   inbox->has_work = true;
+  const bool is_asleep = inbox->is_asleep;
   lock->unlock();
-  inbox->arrived.notify_one();
+  if (is_asleep) inbox->arrived.notify_one();
   if (polls_.load()) context_->node->Wake();
   if (context_->settings.wake) context_->settings.wake(static_cast<int>(inbox - inboxes_.data()));
 }
@@ -215,7 +219,7 @@ void Inboxes::PostRemoval(Replica* replica) {
 }
 
 // Runs at least one turn, so that messages also move while clients keep the Raft busy.
-void Inboxes::Poll(const Inbox& inbox, int64_t deadline_ns) {
+ABSL_ATTRIBUTE_NOINLINE void Inboxes::Poll(const Inbox& inbox, int64_t deadline_ns) {
   for (;;) {
     const bool waits = deadline_ns != 0 && !inbox.has_work;
     const int events = context_->node->Poll(waits ? deadline_ns : 0);
@@ -226,7 +230,7 @@ void Inboxes::Poll(const Inbox& inbox, int64_t deadline_ns) {
 
 Dropped Inboxes::Await(int thread, int64_t patience_ns) {
   constexpr int64_t kYearNs = int64_t{365} * 24 * 3600 * 1000 * kMs;  // More could overflow.
-  Inbox& inbox = inboxes_.at(thread);
+  Inbox& inbox = inboxes_[thread];
   inbox.taken.Clear();
   const int64_t deadline_ns =
       patience_ns > 0 ? context_->clock->NowNs() + std::min(patience_ns, kYearNs) : 0;
@@ -235,7 +239,9 @@ Dropped Inboxes::Await(int thread, int64_t patience_ns) {
   // Poll does not wait after the transport has stopped.
   if (!inbox.has_work && deadline_ns != 0) {
     const std::chrono::nanoseconds left(deadline_ns - context_->clock->NowNs());
+    inbox.is_asleep = true;
     if (left.count() > 0) inbox.arrived.wait_for(lock, left, [&] { return inbox.has_work.load(); });
+    inbox.is_asleep = false;
   }
   inbox.taken.Swap(&inbox.waiting);
   inbox.has_work = inbox.is_unannounced = false;

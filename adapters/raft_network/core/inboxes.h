@@ -56,6 +56,9 @@ class Inboxes {
   SharedReplica Find(GroupId group) const;
   // Like Find for each of `groups`. REQUIRES: the elements of `replicas` are null.
   void FindAll(absl::Span<const GroupId> groups, SharedReplica* replicas) const;
+  // Returns the replica of a RaftNetwork, also after its removal, or else null. Takes no lock,
+  // because that replica is added before the network is used.
+  const SharedReplica& only_replica() const { return only_replica_; }
   // Calls `use` with the replica of `group`, if there is one. Unlike the result of Find, this never
   // destroys a replica. `use` must not call the inboxes or the application.
   template <typename Use>
@@ -102,7 +105,7 @@ class Inboxes {
   // Replaces Taken by the new arrivals. Waits up to `patience_ns` if nothing has happened since the
   // last call. Only `thread` may call these two methods. REQUIRES: Taken has no next arrival.
   Dropped Await(int thread, int64_t patience_ns);
-  Arrivals& Taken(int thread) { return inboxes_.at(thread).taken; }
+  Arrivals& Taken(int thread) { return inboxes_[thread].taken; }
 
  private:
   // The messages of a group since its thread has last taken any.
@@ -134,6 +137,7 @@ class Inboxes {
     Dropped dropped;
     Opened opened = Opened::kNotYet;
     bool is_unannounced = false;  // AnnounceMessages must set `has_work`.
+    bool is_asleep = false;       // The thread waits for `arrived`.
     std::atomic<bool> has_work{false};
     std::condition_variable arrived;
   };
@@ -167,6 +171,7 @@ class Inboxes {
   mutable std::mutex mutex_;
   absl::flat_hash_map<GroupId, Route, GroupHash> routes_;
   std::vector<Inbox> inboxes_;
+  SharedReplica only_replica_;
   // These two belong to the event loop.
   std::vector<Inbox*> opened_;
   std::vector<Inbox*> unannounced_;

@@ -149,7 +149,7 @@ void ReceivedSnapshots::Step(Replica* replica, CompleteSnapshot* complete) {
 }
 
 void ReceivedSnapshots::ConfirmInstalled(int thread) {
-  if (installed_.at(thread).empty()) return;
+  if (installed_[thread].empty()) return;
   for (ContentWriter::Done& done : std::exchange(installed_[thread], {})) {
     std::move(done)(absl::OkStatus());
   }

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "absl/algorithm/container.h"
+#include "absl/base/attributes.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
@@ -91,7 +92,7 @@ void RemovalNotices::Watch(const SharedReplica& replica) {
   has_watched_ = true;
 }
 
-void RemovalNotices::Ask() {
+ABSL_ATTRIBUTE_NOINLINE void RemovalNotices::Ask() {
   for (const SharedReplica& replica : TakeDue()) {
     const Ids voters = replica->WithMembers(
         [](MemberState& state) { return state.removal.VotersToAsk(state.membership); });

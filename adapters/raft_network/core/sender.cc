@@ -28,7 +28,7 @@ constexpr size_t kKeptEntriesMax = 16;
 constexpr size_t kKeptDestinationsMax = 16;
 
 bool IsLarge(const ViewStorage& storage, size_t entries_max) {
-  size_t bytes = 0;
+  size_t bytes = storage.rests.size();
   for (const FurtherFields* const fields : {&storage.further, &storage.beside}) {
     bytes += fields->of_message.size();
     for (const std::string& each : fields->of_entries) bytes += each.size();
@@ -58,7 +58,7 @@ void Sender::Open(Context* context, Inboxes* inboxes, bool may_bundle) {
 
 void Sender::Close() {
   Flush(/*closes=*/true);
-  std::fill_n(replicas_.begin(), std::exchange(groups_, {}).size(), nullptr);
+  ReleaseReplicas();
   destinations_used_ = 0;
   if (destinations_.size() > kKeptDestinationsMax) destinations_.resize(kKeptDestinationsMax);
   if (ABSL_PREDICT_TRUE(unreachable_.empty())) return;
@@ -75,13 +75,23 @@ void Sender::Close() {
 // --- Collecting views ---
 
 void Sender::Begin(absl::Span<const GroupId> groups) {
-  HAWSER_CHECK(groups.size() <= replicas_.size());
+  HAWSER_CHECK(groups.size() <= found_.size());
   if (!groups_.empty()) {
     Flush(/*closes=*/false);
-    std::fill_n(replicas_.begin(), groups_.size(), nullptr);
+    ReleaseReplicas();
   }
   groups_ = groups;
-  inboxes_->FindAll(groups, replicas_.data());
+  if (inboxes_->only_replica() != nullptr) {
+    replicas_ = &inboxes_->only_replica();
+  } else {
+    inboxes_->FindAll(groups, found_.data());
+    replicas_ = found_.data();
+  }
+}
+
+void Sender::ReleaseReplicas() {
+  const size_t count = std::exchange(groups_, {}).size();
+  if (replicas_ == found_.data()) std::fill_n(found_.begin(), count, nullptr);
 }
 
 ViewOutbox::Selected Sender::Select(size_t position) {
@@ -184,10 +194,12 @@ Sender::Destination* Sender::DestinationOf(NodeId node) {
   return AddDestination(node);
 }
 
-ABSL_ATTRIBUTE_NOINLINE Sender::Destination* Sender::AddDestination(NodeId node) {
+ABSL_ATTRIBUTE_NOINLINE void Sender::GrowDestinations() { destinations_.emplace_back(); }
+
+Sender::Destination* Sender::AddDestination(NodeId node) {
   AdmissionControl* const admission = context_->node->FindAdmission(node);
   if (admission == nullptr) return nullptr;
-  if (destinations_used_ == destinations_.size()) destinations_.emplace_back();
+  if (destinations_used_ == destinations_.size()) GrowDestinations();
   Destination& added = destinations_[destinations_used_++];
   added.node = node;
   added.admission = admission;
@@ -214,10 +226,15 @@ ABSL_ATTRIBUTE_NOINLINE Sender::Destination* Sender::AddDestination(NodeId node)
   return result;
 }
 
-[[gnu::flatten]] ABSL_ATTRIBUTE_NOINLINE SendResult Sender::Pass(Destination* to, Replica* replica,
-                                                                 const MessageView& view,
-                                                                 Hold hold) {
-  if (!to->takes_bundles || sends_alone_) return SendSingle(to, replica->group(), view, hold);
+SendResult Sender::Pass(Destination* to, Replica* replica, const MessageView& view, Hold hold) {
+  return to->takes_bundles && !sends_alone_ ? Bundle(to, replica, view, hold)
+                                            : SendSingle(to, replica->group(), view, hold);
+}
+
+[[gnu::flatten]] ABSL_ATTRIBUTE_NOINLINE SendResult Sender::Bundle(Destination* to,
+                                                                   Replica* replica,
+                                                                   const MessageView& view,
+                                                                   Hold hold) {
   const std::optional<BundleWriter::Plan> plan = BundleWriter::PlanOf(view);
   // The lane must be that of a single message, so that both ways keep one order.
   const uint64_t payload_bytes = plan.has_value() ? plan->payload_bytes : PayloadBytes(view);

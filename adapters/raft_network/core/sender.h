@@ -67,10 +67,12 @@ class Sender {
   };
 
   void AddPlace();
+  void ReleaseReplicas();
   const SharedReplica& selected() const { return replicas_[selected_]; }
   // Returns null if `node` has never been a peer. The result is valid until the next call.
   Destination* DestinationOf(NodeId node);
   Destination* AddDestination(NodeId node);
+  void GrowDestinations();
 
   // Sends the views, and with `closes` also the open bundles.
   void Flush(bool closes);
@@ -78,6 +80,8 @@ class Sender {
   SendResult SendByRules(Replica* replica, NodeId node, const MessageView& view, Hold hold);
   // Sends a message that the rules have passed.
   SendResult Pass(Destination* to, Replica* replica, const MessageView& view, Hold hold);
+  // Adds a message to its open bundle, unless it must travel alone.
+  SendResult Bundle(Destination* to, Replica* replica, const MessageView& view, Hold hold);
   SendResult SendSingle(Destination* to, GroupId group, const MessageView& view, Hold hold);
   void CloseBundle(Destination* to, Lane lane);
   // Sends the records of a bundle that the node has refused one by one.
@@ -91,8 +95,9 @@ class Sender {
   Inboxes* inboxes_ = nullptr;
   bool may_bundle_ = false;
 
-  absl::Span<const GroupId> groups_;  // Those of the last call of Begin.
-  std::array<SharedReplica, ViewOutbox::kGroupsMax> replicas_;
+  absl::Span<const GroupId> groups_;         // Those of the last call of Begin.
+  const SharedReplica* replicas_ = nullptr;  // Has an element for each of `groups_`.
+  std::array<SharedReplica, ViewOutbox::kGroupsMax> found_;
   size_t selected_ = 0;
 
   // Both have more than `count_` elements, and those behind it are free places.

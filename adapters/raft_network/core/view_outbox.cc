@@ -11,9 +11,15 @@ namespace hawser::raft_network_internal {
 namespace {
 
 // Keeps the memory of a sender for the thread's next call. A callback inside Send gets a new one.
-thread_local std::unique_ptr<Sender> idle_sender;
+std::unique_ptr<Sender>& IdleSender() {
+  thread_local std::unique_ptr<Sender> sender;
+  return sender;
+}
 
-Sender* TakeSender() { return idle_sender != nullptr ? idle_sender.release() : new Sender(); }
+Sender* TakeSender() {
+  Sender* const idle = IdleSender().release();
+  return idle != nullptr ? idle : new Sender();
+}
 
 }  // namespace
 
@@ -26,13 +32,13 @@ ViewOutbox::~ViewOutbox() {
   if (sender_ != nullptr) Finish();
 }
 
-void ViewOutbox::Finish() {
+[[gnu::flatten]] void ViewOutbox::Finish() {
   std::unique_ptr<Sender> sender(std::exchange(sender_, nullptr));
   sender->Close();
-  idle_sender = std::move(sender);
+  IdleSender() = std::move(sender);
 }
 
-void ViewOutbox::Begin(absl::Span<const GroupId> groups) {
+[[gnu::flatten]] void ViewOutbox::Begin(absl::Span<const GroupId> groups) {
   sender_->Begin(groups);
   place_ = sender_->place();
 }
