@@ -12,6 +12,7 @@
 #include <new>
 #include <vector>
 
+#include "absl/base/attributes.h"
 #include "base/container_memory.h"
 #include "base/fillable_bytes.h"
 #include "base/monotonic.h"
@@ -211,7 +212,7 @@ bool CanMapMemory(size_t bytes) {
   return memory != nullptr;
 }
 
-bool CanFillMemory(size_t bytes, size_t new_bytes) {
+ABSL_ATTRIBUTE_NOINLINE bool CanFillMemory(size_t bytes, size_t new_bytes) {
   return new_bytes / kCheckedBytesMin <= bytes / kCheckedBytesMin ||
          LeavesFreeMemory(new_bytes - bytes);
 }

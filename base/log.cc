@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "absl/base/attributes.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
@@ -63,7 +64,7 @@ void SetLogSink(LogSink sink) {
   Common().sink = std::move(next);
 }
 
-void Log(LogLevel level, absl::string_view text) {
+ABSL_ATTRIBUTE_NOINLINE void Log(LogLevel level, absl::string_view text) {
   const std::string clean = CleanText(text, text.size());
   const LogLine line{level, current_scope.node, clean};
   if (current_scope.sink != nullptr && *current_scope.sink) return (*current_scope.sink)(line);

@@ -67,7 +67,7 @@ class Ring {
     return &slots_[tail_++ & mask_];
   }
 
-  void Resize(size_t capacity) {
+  [[gnu::noinline]] void Resize(size_t capacity) {
     std::vector<T> slots(capacity);
     const size_t count = size();
     for (size_t i = 0; i < count; ++i) slots[i] = std::move(slots_[(head_ + i) & mask_]);

@@ -78,8 +78,9 @@ uint64_t RandomIncarnation() {
 ABSL_ATTRIBUTE_HOT int64_t ToMonotonicNs(absl::Time deadline) {
   if (deadline == absl::InfiniteFuture()) return kNever;
   if (deadline == absl::InfinitePast()) return 0;
-  const absl::Duration left = deadline - absl::Now();
-  return left <= absl::ZeroDuration() ? 0 : MonotonicNs() + absl::ToInt64Nanoseconds(left);
+  const int64_t deadline_ns = absl::ToUnixNanos(deadline);
+  const int64_t now_ns = absl::GetCurrentTimeNanos();
+  return deadline_ns <= now_ns ? 0 : MonotonicNs() + (deadline_ns - now_ns);
 }
 
 absl::Status CheckAddresses(const Options& options, const std::vector<std::string>& addresses) {

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "absl/algorithm/container.h"
+#include "absl/base/attributes.h"
 #include "absl/strings/str_cat.h"
 #include "base/log.h"
 
@@ -23,7 +24,7 @@ constexpr int64_t kReportRetryNs = 5 * kMs;
 
 // --- Events ---
 
-void Elections::OnFinding(NodeId node, const Finding& finding) {
+ABSL_ATTRIBUTE_NOINLINE void Elections::OnFinding(NodeId node, const Finding& finding) {
   // A Raft can resume its term in a new process, whose messages must not overtake the losses.
   if (finding.evidence == Evidence::kHeard && voter_.IsAbsent(node) &&
       voter_.AbsenceOf(node, finding.incarnation) == nullptr) {

@@ -1,5 +1,7 @@
 #include "transport/elections/local_voter.h"
 
+#include "absl/base/attributes.h"
+
 namespace hawser {
 
 int64_t LocalVoter::LeaseLeftNs(const Options& options, Evidence evidence,
@@ -11,7 +13,7 @@ int64_t LocalVoter::LeaseLeftNs(const Options& options, Evidence evidence,
   return static_cast<int64_t>(options.peer_suspect_ms - since_ms) * kMs;
 }
 
-void LocalVoter::OnFinding(NodeId node, const Finding& finding) {
+ABSL_ATTRIBUTE_NOINLINE void LocalVoter::OnFinding(NodeId node, const Finding& finding) {
   const std::shared_ptr<Absence> known = AbsenceOf(node, finding.incarnation);
   if (finding.evidence != Evidence::kHeard) {
     const std::shared_ptr<Absence> absence = known != nullptr ? known : std::make_shared<Absence>();

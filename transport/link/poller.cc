@@ -200,7 +200,7 @@ ABSL_ATTRIBUTE_HOT int LinkPoller::WaitAndDispatch(int64_t deadline_ns) {
   return poller_->Dispatch();
 }
 
-ABSL_ATTRIBUTE_HOT int LinkPoller::Poll(int64_t deadline_ns) {
+[[gnu::flatten]] ABSL_ATTRIBUTE_HOT int LinkPoller::Poll(int64_t deadline_ns) {
   waited_ = false;
   if (std::exchange(calm_, false) && deadline_ns > 0 && !HasWork()) {
     if (const int handled = PrepareSleep(); handled > 0) return handled;
@@ -225,7 +225,7 @@ ABSL_ATTRIBUTE_HOT int LinkPoller::Poll(int64_t deadline_ns) {
   }
 }
 
-int LinkPoller::PollMemory(int64_t now_ns) {
+ABSL_ATTRIBUTE_NOINLINE int LinkPoller::PollMemory(int64_t now_ns) {
   waited_ = calm_ = false;
   const int handled = PollProviders(now_ns);
   if (now_ns - last_wait_ns_ < kDescriptorsNs) return handled;

@@ -6,6 +6,7 @@
 #include <new>
 #include <utility>
 
+#include "absl/base/attributes.h"
 #include "base/large_blocks.h"
 #include "transport/memory/compressed_payload.h"
 
@@ -93,7 +94,7 @@ int MessagePool::Trim(int64_t now_ns) {
   return FreeUnneeded(kTrimmedMax);
 }
 
-void MessagePool::Share() {
+ABSL_ATTRIBUTE_NOINLINE void MessagePool::Share() {
   if (!TryLock()) return;
   has_released_ = false;
   size_t bytes = 0;
@@ -213,7 +214,7 @@ void MessagePool::Release(QueuedMessage* message) {
   has_released_ = true;
 }
 
-void MessagePool::ReleaseHolds() {
+ABSL_ATTRIBUTE_NOINLINE void MessagePool::ReleaseHolds() {
   const size_t count = due_holds_.size();
   for (size_t i = 0; i < count; ++i) {
     const Hold hold = due_holds_[i];

@@ -284,7 +284,7 @@ void Core::Cancel(CallId call) {
 
 // --- Turns ---
 
-ABSL_ATTRIBUTE_HOT void Core::FinishTurn(bool has_read) {
+[[gnu::flatten]] ABSL_ATTRIBUTE_NOINLINE ABSL_ATTRIBUTE_HOT void Core::FinishTurn(bool has_read) {
   if (turn_.timers_due()) RunTimers(has_read);
   if (shared_.compressor != nullptr && shared_.compressor->TakeReady()) {
     for (const auto& [node, peer] : shared_.peers) peer->MarkBusy();
@@ -294,7 +294,7 @@ ABSL_ATTRIBUTE_HOT void Core::FinishTurn(bool has_read) {
   }
   ReleaseAndSend();
   // The functions of Holds can send messages with Holds without end. The next turn continues.
-  if (has_due_holds()) ReleaseAndSend();
+  if (ABSL_PREDICT_FALSE(has_due_holds())) ReleaseAndSend();
   if (ABSL_PREDICT_FALSE(!removed_.empty())) removed_.clear();
   shared_.messages->ShareReleased();
 }
@@ -309,7 +309,7 @@ inline void Core::ReleaseAndSend() {
   shared_.dirty.clear();
 }
 
-void Core::RunTimers(bool has_read) {
+ABSL_ATTRIBUTE_NOINLINE void Core::RunTimers(bool has_read) {
   turn_.ClearDeadline();
   sessions_.Tick();
   if (started_ && !stopped_) EndProvisional();
@@ -331,7 +331,7 @@ void Core::RunTimers(bool has_read) {
   turn_.RunWorkAtEnd();  // Turn::AtEnd makes the timers due.
 }
 
-void Core::PostponeWatchdog() {
+ABSL_ATTRIBUTE_NOINLINE void Core::PostponeWatchdog() {
   watchdog_is_stale_ = false;
   if (watchdog_ns_ != kNever && turn_.now_ns() < watchdog_ns_ - kLateNs) return;
   const bool needed =

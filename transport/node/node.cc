@@ -72,7 +72,7 @@ void Node::Stop(int64_t deadline_ns) {
   loop_.Stop(deadline_ns);
 }
 
-bool Node::Wake() {
+ABSL_ATTRIBUTE_NOINLINE bool Node::Wake() {
   Visit visit(this);
   if (state_.load() == State::kStopped && options_.loop_mode != LoopMode::kShared) return false;
   loop_.Wake();

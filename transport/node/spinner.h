@@ -8,6 +8,7 @@
 #include <optional>
 #include <thread>
 
+#include "absl/base/attributes.h"
 #include "base/clock.h"
 #include "transport/link/link.h"
 #include "transport/node/core.h"
@@ -48,9 +49,15 @@ class Spinner {
   // of events. Returns nothing if the time for polling ends first.
   std::optional<int> Spin(int64_t deadline_ns) {
     const int64_t until_ns = UntilNs();
-    int64_t now_ns = core_->turn()->now_ns();
-    const bool polls_sockets = now_ns < until_ns && core_->HasPeerOnGrpc();
-    for (; now_ns < until_ns; now_ns = clock_->NowNs()) {
+    return core_->turn()->now_ns() < until_ns ? SpinUntil(until_ns, deadline_ns) : std::nullopt;
+  }
+
+ private:
+  static constexpr int64_t kNoWait = 0;
+
+  ABSL_ATTRIBUTE_NOINLINE std::optional<int> SpinUntil(int64_t until_ns, int64_t deadline_ns) {
+    const bool polls_sockets = core_->HasPeerOnGrpc();
+    for (int64_t now_ns = core_->turn()->now_ns(); now_ns < until_ns; now_ns = clock_->NowNs()) {
       const int events = polls_sockets ? links_->Poll(kNoWait) : links_->PollMemory(now_ns);
       if (events > 0 || inbox_->InboxWaits()) return events;
       // Wake must end only one turn, so its event is taken.
@@ -60,9 +67,6 @@ class Spinner {
     }
     return std::nullopt;
   }
-
- private:
-  static constexpr int64_t kNoWait = 0;
 
   int64_t LinksUntilNs() const {
     return links_->SpinUntilNs(yields_.HasSpareCore(core_->turn()->now_ns()));

@@ -106,9 +106,8 @@ CloseReason FrameReceiver::ExpandWithHistory(absl::string_view body, char* out) 
                                                       : CloseReason::kBadMessage;
 }
 
-ABSL_ATTRIBUTE_HOT CloseReason FrameReceiver::Receive(const FrameHeader& header,
-                                                      absl::string_view body,
-                                                      ReceiveBuffer* buffer) {
+ABSL_ATTRIBUTE_NOINLINE ABSL_ATTRIBUTE_HOT CloseReason
+FrameReceiver::Receive(const FrameHeader& header, absl::string_view body, ReceiveBuffer* buffer) {
   const CloseReason reason = header.type == FrameType::kData ? ReceiveData(header, body, buffer)
                                                              : ReceiveFragment(header, body);
   if (reason == CloseReason::kNone && buffer->shared()) buffer->ChargeTo(leases_);
@@ -161,8 +160,8 @@ void FrameReceiver::Keep(const std::shared_ptr<const void>& arrays, size_t bytes
   leases_->NoteArrays(bytes);
 }
 
-ABSL_ATTRIBUTE_NOINLINE void FrameReceiver::KeepDecodedArrays(const MessageView& message, Lane lane,
-                                                              ReceiveBuffer* buffer) {
+[[gnu::flatten]] ABSL_ATTRIBUTE_NOINLINE void FrameReceiver::KeepDecodedArrays(
+    const MessageView& message, Lane lane, ReceiveBuffer* buffer) {
   // The application sees only the bytes of Hawser's own types.
   if (static_cast<int>(message.type) >= kMessageTypeCount || !buffer->shared()) return;
   decoders_[static_cast<int>(lane)].ReleaseArrays(

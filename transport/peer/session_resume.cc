@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include "absl/base/attributes.h"
 #include "transport/peer/peer.h"
 #include "transport/peer/session.h"
 
@@ -96,7 +97,7 @@ bool Session::NeedsConnection() const {
   return resumable() && gap_.may_move() && (gap_.late() || silent);
 }
 
-void Session::OnFrameAfterMove(absl::string_view frame) {
+ABSL_ATTRIBUTE_NOINLINE void Session::OnFrameAfterMove(absl::string_view frame) {
   if (!resumption_.awaits_peer()) return peer_->OnArrival();
   FrameHeader header;
   absl::string_view body;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "absl/base/attributes.h"
 #include "absl/container/flat_hash_set.h"
 #include "absl/strings/str_cat.h"
 #include "base/erase_if.h"
@@ -111,7 +112,7 @@ void SessionTable::OnClosed(Session* session) {
   shared_->turn->WakeAt(shared_->turn->now_ns());
 }
 
-void SessionTable::ReportEachClose() {
+ABSL_ATTRIBUTE_NOINLINE void SessionTable::ReportEachClose() {
   while (!closed_.empty()) {
     Session* const session = closed_.front();
     closed_.erase(closed_.begin());

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "absl/base/attributes.h"
 #include "base/erase_if.h"
 
 namespace hawser {
@@ -34,7 +35,7 @@ std::vector<GroupStatus> GroupLoad::Busiest() const {
   return groups;
 }
 
-void GroupLoad::Sample(GroupId group, Tally sent) {
+ABSL_ATTRIBUTE_NOINLINE void GroupLoad::Sample(GroupId group, Tally sent) {
   if (const size_t number = cells_[CellOf(group)]; number == 0) {
     AddCounter(group, sent);
   } else if (!counters_[number - 1].listed) {

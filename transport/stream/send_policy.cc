@@ -4,6 +4,8 @@
 #include <cmath>
 #include <utility>
 
+#include "absl/base/attributes.h"
+
 namespace hawser {
 namespace {
 
@@ -98,7 +100,8 @@ void SendPolicy::OnBacklog(uint32_t sequence, uint64_t acked_bytes, bool commit_
   probe_ = {sequence, commit_waits, acked_bytes, now_ns, now_ns};
 }
 
-void SendPolicy::OnAck(uint32_t sequence, uint64_t acked_bytes, int64_t now_ns) {
+ABSL_ATTRIBUTE_NOINLINE void SendPolicy::OnAck(uint32_t sequence, uint64_t acked_bytes,
+                                               int64_t now_ns) {
   if (const int64_t ns = now_ns - std::exchange(probe_.acked_ns, now_ns); ns > 0) {
     probe_.shortest_pause_ns = probe_.pause_ns == 0 ? ns : std::min(probe_.shortest_pause_ns, ns);
     probe_.pause_ns = std::max(probe_.pause_ns, ns);

@@ -27,7 +27,7 @@ ABSL_ATTRIBUTE_HOT char* WriteMessageHead(size_t bytes, char* end) {
 
 }  // namespace
 
-ABSL_ATTRIBUTE_HOT void GrpcLink::Send(FrameBuffer frame, size_t bytes) {
+[[gnu::flatten]] ABSL_ATTRIBUTE_HOT void GrpcLink::Send(FrameBuffer frame, size_t bytes) {
   TakeOver(frame);
   char* const begin = WriteMessageHead(bytes, frame.data);
   source_.unsent.Push({begin, static_cast<size_t>(frame.data - begin) + bytes, frame.data, {}});
@@ -48,7 +48,7 @@ void GrpcLink::SendGathered(FrameBuffer frame, size_t bytes,
   }
 }
 
-ABSL_ATTRIBUTE_HOT void GrpcLink::Flush() {
+[[gnu::flatten]] ABSL_ATTRIBUTE_HOT void GrpcLink::Flush() {
   if (!up_ || source_.unsent.empty()) return;
   owner_->Flush(this);
   was_blocked_ = was_blocked_ || !source_.unsent.empty() || owner_->blocked();

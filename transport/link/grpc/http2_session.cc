@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/base/attributes.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "base/big_endian.h"
@@ -104,7 +105,9 @@ size_t DataStreams::NextBytes(Stream* stream) {
 
 void DataStreams::SendStream(Stream* stream) {
   OutputQueue& unsent = stream->source->unsent;
-  while (size_t bytes = NextBytes(stream)) {
+  while (!unsent.empty()) {
+    size_t bytes = NextBytes(stream);
+    if (bytes == 0) return;
     for (Windows* windows : {&connection_, &stream->windows}) {
       windows->debt += static_cast<int64_t>(bytes);
       windows->room -= static_cast<int64_t>(bytes);
@@ -323,7 +326,7 @@ bool Http2Session::BeginFrame(absl::string_view head) {
   return Pass(passed, &taken);
 }
 
-bool Http2Session::Pass(absl::string_view bytes, size_t* taken) {
+ABSL_ATTRIBUTE_NOINLINE bool Http2Session::Pass(absl::string_view bytes, size_t* taken) {
   control_due_ = true;
   streams_.OnControlFrame();
   const ssize_t result = nghttp2_session_mem_recv(

@@ -221,7 +221,7 @@ ABSL_ATTRIBUTE_HOT size_t FramesReader::ParseHead(absl::string_view bytes) {
   return static_cast<size_t>(at - bytes.data());
 }
 
-void FramesReader::Add(ReadBuffer* buffer, absl::string_view bytes) {
+ABSL_ATTRIBUTE_NOINLINE void FramesReader::Add(ReadBuffer* buffer, absl::string_view bytes) {
   if (part_bytes_ == 0) {
     buffer->Ref();
     part_buffer_ = buffer;
@@ -247,7 +247,7 @@ bool FramesReader::CopyTogether() {
   return true;
 }
 
-void FramesReader::MovePartTo(ReadBuffer* buffer) {
+ABSL_ATTRIBUTE_NOINLINE void FramesReader::MovePartTo(ReadBuffer* buffer) {
   HAWSER_CHECK(missing() > 0 && buffer->room() >= frame_bytes_);
   std::memcpy(buffer->end(), part_, part_bytes_);
   buffer->Ref();

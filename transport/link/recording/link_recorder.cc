@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/base/attributes.h"
 #include "base/log.h"
 #include "base/mutex.h"
 
@@ -179,8 +180,8 @@ void LinkRecorder::LogReports() {
   for (const std::string& report : reports) Log(LogLevel::kError, report);
 }
 
-void LinkRecorder::OnFrame(uint64_t link, LinkKind kind, const char* direction,
-                           absl::string_view frame) {
+ABSL_ATTRIBUTE_NOINLINE void LinkRecorder::OnFrame(uint64_t link, LinkKind kind,
+                                                   const char* direction, absl::string_view frame) {
   LogReports();
   if (stopped_.contains(link)) return;
   if (files_->waiting_bytes.load() >= kRecordingWaitingBytesMax) {
