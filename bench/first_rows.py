@@ -28,7 +28,7 @@ GAP_MS = 300
 OCCASIONAL_RATE = 2000
 NETWORKS = {"RDMA": "hawser_rdma_network", "gRPC": "hawser_network"}
 # The words for each rival of RaftNetwork, with a place for the version of gRPC.
-RIVALS = {"grpc_batch_network": "gRPC's library {}", "tcp_network": "TCP with protobuf"}
+RIVALS = {"grpc_batch_network": "gRPC library {}", "tcp_network": "TCP with protobuf"}
 LINKS = {100: "100 Mbit/s", 1000: "1 Gbit/s"}
 # Entries are random parts of so many bytes, which is much more than the history of a stream.
 ORDERS_BYTES = 32 << 20

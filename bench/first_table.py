@@ -46,7 +46,7 @@ def verdict(row: Row) -> tuple[str, str]:
         return "not resolved", ""
     low, median, high = sorted(max(each, 1 / each)
                                for each in (row.ratio.low, row.ratio.median, row.ratio.high))
-    digits = 2 if low < 2 else 1 if median < 20 else 0
+    digits = 2 if low < 2 and high < 10 else 1 if median < 20 else 0
     side = "better" if (row.ratio.median > 1) == row.more_is_better else "worse"
     return f"{median:.{digits}f}x {side}", f"{low:.{digits}f}-{high:.{digits}f}"
 

@@ -11,7 +11,7 @@ from stored_results import Read, Row, caveat, first_cell, footer, load, systems,
 
 # A figure whose runs differ by a larger factor is shown as a range.
 SPREAD_MAX = 1.25
-LIBRARY = "gRPC's library"
+LIBRARY = "gRPC library"
 TCP = "TCP with protobuf"
 # The stored runs with Debian's libraries, and with those of conda-forge.
 _DEBIAN, _CONDA = "headlines", "headlines_conda"
@@ -84,7 +84,7 @@ def _commits(read: Read) -> str:
         ("Hawser's speed ÷ the rival's", *_LOADS),
         ([f"on {link}, against {words}",
           *(_figure(speeds(read, name.format(link), rival)) for name in _LOADS.values())]
-         for rival, words in ((LIBRARY, LIBRARY), (TCP, "TCP")) for link in _LINKS))
+         for rival, words in ((LIBRARY, "gRPC's library"), (TCP, "TCP")) for link in _LINKS))
     return (f"{figures}\nEach figure against gRPC's library is the lower one of two, with Debian's "
             f"gRPC {debian} and with conda-forge's {conda}.\n")
 

@@ -20,6 +20,10 @@ class FirstTableTest(unittest.TestCase):
         self.assertEqual(first_table.verdict(time), ("4.0x better", "2.0-5.0"))
         self.assertEqual(first_table.verdict(time._replace(more_is_better=True))[0], "4.0x worse")
 
+    def test_wide_range_has_one_decimal_so_that_the_table_fits(self) -> None:
+        row = first_rows.compared("", "", [18, 112, 112, 112, 125], [10] * 5)
+        self.assertEqual(first_table.verdict(row), ("11.2x worse", "1.8-12.5"))
+
     def test_difference_within_the_range_or_the_control_has_no_factor(self):
         noisy = first_rows.compared("", "", [9, 23, 23, 23, 28], [10] * 5)
         steady = first_rows.compared("", "", [23] * 5, [10] * 5)
@@ -103,7 +107,7 @@ class FirstTableTest(unittest.TestCase):
     def test_both_links_are_compared_with_each_rival_at_each_load(self) -> None:
         rows = self.commit_rows(error="")
         self.assertEqual([(row.baseline, first_table.verdict(row)[0]) for row in rows],
-                         [("gRPC's library 1.83", each) for each in ("15.0x better", "3.0x better")]
+                         [("gRPC library 1.83", each) for each in ("15.0x better", "3.0x better")]
                          * 3 + [("TCP with protobuf", each)
                                 for each in ("10.0x better", "2.0x better")] * 3)
         self.assertEqual([row.name for row in rows[:6]], [row.name for row in rows[6:]])
