@@ -102,7 +102,7 @@ class ConvertedRaft final : public PortedRaft {
 
   Conveyed Step([[maybe_unused]] int thread, const MessageView& view) override {
     if constexpr (CanUseSpareEntries<Message, Fields>()) {
-      if (!view.entries.empty() && StepWith(&spares_[thread], view)) return Conveyed::kYes;
+      if (StepWith(&spares_[thread], view)) return Conveyed::kYes;
     }
     return Convey<Message, Fields>(view, step_);
   }
@@ -115,7 +115,7 @@ class ConvertedRaft final : public PortedRaft {
   const auto& store() const { return store_; }
 
  private:
-  // Returns false if `view` needs new entries.
+  // Returns false if `view` needs Convey.
   bool StepWith(SpareEntries<Message, Fields>* spare, const MessageView& view) {
     Message message{};
     if (!UnlessNoMemory([&] { return spare->Fill(view, &message); }, [] { return false; })) {

@@ -66,9 +66,10 @@ class alignas(64) SpareEntries<Message, Fields, true> {
         !view.responses.empty() || !view.unknown_fields.empty()) {
       return false;
     }
+    raft_network_internal::CopyHead(view, message);
+    if (view.entries.empty()) return true;
     Entries& entries = *raft_network_internal::MutableEntries(message);
     Swap(&entries);
-    raft_network_internal::CopyHead(view, message);
     if constexpr (kIsProtobuf<Message>) {
       entries.Clear();
       entries.Reserve(static_cast<int>(view.entries.size()));
@@ -90,8 +91,8 @@ class alignas(64) SpareEntries<Message, Fields, true> {
   void TakeBack(const MessageView& view, Message* message) {
     Entries& entries = *raft_network_internal::MutableEntries(message);
     const size_t count = view.entries.size();
-    if (entries.data() != array_ || static_cast<size_t>(entries.size()) != count ||
-        count > kEntriesMax) {
+    if (count == 0 || count > kEntriesMax || entries.data() != array_ ||
+        static_cast<size_t>(entries.size()) != count) {
       return;
     }
     size_t position = 0;
