@@ -3,10 +3,10 @@
 
 // PlainFields converts the messages of a port of etcd-raft that has plain structs.
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <string>
-#include <tuple>
 #include <type_traits>
 #include <utility>
 #include <vector>
@@ -100,8 +100,8 @@ struct PlainFields : raft_network_internal::CommonFields<Message> {
   // are its context.
   static absl::Status GetFurther(const Message& message, MessageType type, FurtherFields* further) {
     if (absl::Status status = CheckLocalFields(message, type); !status.ok()) return status;
-    if (const Numbers numbers = FurtherNumbersOf(message); numbers != Numbers()) {
-      further->of_message = absl::StrJoin(numbers, ";");
+    if (HasFurtherNumbers(message)) {
+      further->of_message = absl::StrJoin(FurtherNumbersOf(message), ";");
     }
     if constexpr (kEntriesHaveContext) {
       for (const auto& entry : message.entries) {
@@ -132,11 +132,10 @@ struct PlainFields : raft_network_internal::CommonFields<Message> {
   // Returns true if GetFurther would succeed, and store nothing in `of_message`.
   static bool HasFurtherOnlyInEntries(const Message& message, MessageType type,
                                       raft_network_internal::IsCommon) {
-    return CheckLocalFields(message, type).ok() && FurtherNumbersOf(message) == Numbers();
+    return CheckLocalFields(message, type).ok() && !HasFurtherNumbers(message);
   }
 
  private:
-  using Numbers = std::tuple<uint64_t, uint64_t, uint64_t, uint64_t>;
   using field = raft_network_internal::field;
   using Voters = raft_network_internal::VotersField<
       decltype(std::declval<Message>().snapshot.metadata.conf_state)>;
@@ -157,9 +156,14 @@ struct PlainFields : raft_network_internal::CommonFields<Message> {
     return absl::OkStatus();
   }
 
-  static Numbers FurtherNumbersOf(const Message& message) {
+  static std::array<uint64_t, 4> FurtherNumbersOf(const Message& message) {
     return {NumberIn<field::vote>(message), NumberIn<field::commit_term>(message),
             NumberIn<field::request_snapshot>(message), NumberIn<field::priority>(message)};
+  }
+
+  static bool HasFurtherNumbers(const Message& message) {
+    const std::array<uint64_t, 4> numbers = FurtherNumbersOf(message);
+    return (numbers[0] | numbers[1] | numbers[2] | numbers[3]) != 0;
   }
 
   // Returns a number of `part`, or 0 if its type lacks that field.

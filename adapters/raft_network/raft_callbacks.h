@@ -37,7 +37,7 @@ struct SnapshotFiles {
 template <typename Message>
 struct RaftCallbacks {
   // Can take its argument by value or by reference. Move or copy what the Raft keeps, because the
-  // next message uses the memory of the entries that are left.
+  // next message can use the memory of the entries.
   std::function<void(Message&&)> step;
   std::function<void(uint64_t replica)> report_unreachable;
   // Runs when `replica` has installed a snapshot, or its transfer has failed.

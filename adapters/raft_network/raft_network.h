@@ -72,7 +72,8 @@ class RaftNetwork {
     Raft raft = raft_;
     raft_network_internal::PlainCallbacks plain = raft_network_internal::TakePlainCallbacks(&raft);
     std::unique_ptr<raft_network_internal::PortedRaft> converted =
-        std::make_unique<raft_network_internal::ConvertedRaft<Message, Fields>>(&raft, &spare_);
+        std::make_unique<raft_network_internal::ConvertedRaft<Message, Fields>>(&raft,
+                                                                                spares_.data());
     return single_.Create(std::move(options), std::move(plain), std::move(converted));
   }
 
@@ -158,7 +159,8 @@ class RaftNetwork {
   static constexpr GroupId kGroup = raft_network_internal::SingleGroupNode::kGroup;
 
   const Raft raft_;
-  raft_network_internal::SpareEntries<Message, Fields> spare_;
+  // Lies on the heap, so that the network needs no special alignment.
+  std::vector<raft_network_internal::SpareEntries<Message, Fields>> spares_{1};
   raft_network_internal::SingleGroupNode single_;
 };
 

@@ -36,9 +36,6 @@ template <typename Message>
 using EntriesOnHeap = std::void_t<OnHeap<decltype(Message::entries)>,
                                   OnHeap<decltype(std::declval<Message>().entries.begin()->data)>>;
 
-template <typename Entry>
-using ContextOnHeap = OnHeap<decltype(Entry::context)>;
-
 template <typename Message>
 using SnapshotAllocator = typename decltype(std::declval<Message>().snapshot.data)::allocator_type;
 

@@ -24,11 +24,12 @@ namespace hawser::raft_network_internal {
 inline constexpr size_t kShortBytesMax = 0x7f;
 
 // Returns the tag of the context of a protobuf entry, or 0 unless that is a single string whose tag
-// has one byte.
+// has one byte, and which is empty while it is not set.
 template <typename Entry>
 char TagOfContext() {
   if constexpr (kHasStringContext<Entry>) {
-    static const uint64_t tag = TagOf<Entry>([](Entry* part) { part->set_context("1"); });
+    static const uint64_t tag =
+        Entry().context().empty() ? TagOf<Entry>([](Entry* part) { part->set_context("1"); }) : 0;
     return tag <= kShortBytesMax ? static_cast<char>(tag) : '\0';
   } else {
     return '\0';

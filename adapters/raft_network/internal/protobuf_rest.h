@@ -51,7 +51,7 @@ class KnownFields {
   // Returns the serialized size of these fields, if they have etcd's types and short tags.
   static size_t SizeIn(const T& part) { return (SizeOf<Fields>(part) + ...); }
 
-  // Returns true if SizeIn is right for T, which it is not for types such as fixed64.
+  // Returns true if SizeIn is right for T, which it is not for fixed64 or for long tags.
   static bool HaveUsualSizes() { return (HasUsualSize<Fields>() && ...); }
 
   // Returns true if these fields have the lowest numbers, so that they are serialized first.
@@ -101,7 +101,11 @@ class KnownFields {
   template <typename Field>
   static bool HasUsualSize() {
     T part;
-    if constexpr (std::is_integral_v<ValueOf<Field, T>>) SetNumber<Field>(&part, 127);
+    if constexpr (std::is_integral_v<ValueOf<Field, T>>) {
+      SetNumber<Field>(&part, 127);
+    } else {
+      SetToOne<Field>(&part);
+    }
     return part.ByteSizeLong() == SizeOf<Field>(part);
   }
 };

@@ -38,6 +38,14 @@ using EntriesOf = std::remove_pointer_t<decltype(MutableEntries(std::declval<Mes
 template <typename Fields, typename Message>
 using CopyOfName = std::integral_constant<Message (*)(const MessageView&), &Fields::CopyOf>;
 
+template <typename Bytes>
+using IfStandardBytes =
+    std::enable_if_t<std::is_same_v<Bytes, std::string> ||
+                     std::is_same_v<Bytes, std::vector<typename Bytes::value_type>>>;
+
+template <typename Field, typename Entry>
+using IfStandardField = IfStandardBytes<ValueOf<Field, Entry>>;
+
 // Returns true if SpareEntries can overwrite each field of an entry as Fields would set it.
 template <typename Message, typename Fields>
 constexpr bool CanUseSpareEntries() {
@@ -48,8 +56,8 @@ constexpr bool CanUseSpareEntries() {
   } else {
     using Entry = typename EntriesOf<Message>::value_type;
     return std::is_same_v<EntriesOf<Message>, std::vector<Entry>> &&
-           Fields::kFurtherCounts.of_entry == 0 &&
-           (!kHasContextBytes<Entry> || kDetected<ContextOnHeap, Entry>);
+           Fields::kFurtherCounts.of_entry == 0 && kDetected<IfStandardField, field::data, Entry> &&
+           (!kHasContextBytes<Entry> || kDetected<IfStandardField, field::context, Entry>);
   }
 }
 
@@ -97,7 +105,12 @@ class alignas(64) SpareEntries<Message, Fields, true> {
     }
     size_t position = 0;
     for (const Entry& entry : std::as_const(entries)) {
-      if (CapacityOf(entry) > (position++ < kLongEntries ? kLongBytesMax : kBytesMax)) return;
+      const EntryView& filled = view.entries[position];
+      const size_t bytes_max = position++ < kLongEntries ? kLongBytesMax : kBytesMax;
+      if (CapacityOf(entry) > bytes_max || filled.unknown_fields.size() > bytes_max) return;
+      // The further fields of another entry could have any size.
+      const uint64_t index = field::index::Get(entry);
+      if (kIsProtobuf<Message> && index != filled.index && index != 0) return;
     }
     Swap(&entries);
   }

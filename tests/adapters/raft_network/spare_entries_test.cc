@@ -9,12 +9,14 @@
 #include <functional>
 #include <random>
 #include <string>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "adapters/raft_network/internal/converted_raft.h"
 #include "raftpb/hawser_raftpb.pb.h"
+#include "tests/adapters/raft_network/odd_ports.pb.h"
 #include "tests/adapters/raft_network/ports.pb.h"
 #include "tests/support/program_seed.h"
 
@@ -116,12 +118,12 @@ class SpareEntriesTest : public ::testing::Test {
     return std::string(size, static_cast<char>(random_()));
   }
 
-  // Adds a field that the class of `part` lacks.
+  // Adds a field that the conversion does not know.
   template <typename Part>
   void AddUnknownField(Part* part) {
     if constexpr (kIsProtobuf<Message>) {
       std::string field;
-      AppendField((20 + random_() % 3) * 8 + 2, Bytes(), &field);
+      AppendField((OneIn(2) && std::is_same_v<Part, Entry> ? 7 : 20) * 8 + 2, Bytes(), &field);
       ASSERT_TRUE(MergeBytes(field, part));
     }
   }
@@ -179,8 +181,9 @@ class SpareEntriesTest : public ::testing::Test {
   Message kept_;
 };
 
-using Messages = ::testing::Types<raftpb::Message, ports::Message, Plain<std::string>,
-                                  Plain<std::vector<uint8_t>>>;
+using Messages =
+    ::testing::Types<raftpb::Message, ports::Message, odd_ports::LongTag, odd_ports::DefaultContext,
+                     Plain<std::string>, Plain<std::vector<uint8_t>>>;
 TYPED_TEST_SUITE(SpareEntriesTest, Messages);
 
 TYPED_TEST(SpareEntriesTest, EachRandomMessageArrivesAsItWasSent) {
@@ -221,6 +224,23 @@ TYPED_TEST(SpareEntriesTest, LargeEntryThatTheRaftSwapsInDoesNotStay) {
     this->Carry(this->AppendOf(1, 100), [&](TypeParam&& message) { swap(&message, &large); });
     EXPECT_LT(this->NextCapacity(1), 900u);
   }
+}
+
+using SpareExtraTest = SpareEntriesTest<odd_ports::DefaultContext>;
+
+TEST_F(SpareExtraTest, MemoryOfALargeFurtherFieldDoesNotStay) {
+  odd_ports::DefaultContext large = AppendOf(1, 100);
+  large.mutable_entries(0)->set_index(5);
+  large.mutable_entries(0)->set_extra(std::string(1 << 20, 'x'));
+  const auto expect_small = [](const odd_ports::DefaultContext& message) {
+    EXPECT_LT(message.entries(0).extra().capacity(), 900u);
+  };
+  Carry(large, [](const odd_ports::DefaultContext&) {});
+  Carry(AppendOf(1, 100), expect_small);
+  Carry(AppendOf(1, 100), [&](odd_ports::DefaultContext&& message) {
+    message.mutable_entries(0)->Swap(large.mutable_entries(0));
+  });
+  Carry(AppendOf(1, 100), expect_small);
 }
 
 }  // namespace
