@@ -187,7 +187,7 @@ TEST_F(TlsStreamTest, DamagedRecordIsReportedToBothEnds) {
   ERR_raise(ERR_LIB_SSL, SSL_R_NO_SHARED_CIPHER);  // Is left by another user of OpenSSL.
   EXPECT_EQ(ReceiveAtClient(), IoResult::kFailed);
   EXPECT_EQ(client_->error().find("TLS failed: "), 0u) << client_->error();
-  EXPECT_NE(client_->error().find("record"), std::string::npos) << client_->error();
+  EXPECT_NE(client_->error().find("bad record mac"), std::string::npos) << client_->error();
   // The application may use OpenSSL on the same thread.
   EXPECT_EQ(ERR_peek_error(), 0u);
   EXPECT_EQ(ReceiveAtServer(), "");
