@@ -196,9 +196,14 @@ class CarryOverTest : public ::testing::Test {
   }
 
   void FallBack(Fault fault) {
-    const uint64_t before = Fallbacks();
+    // An earlier fault or a busy machine can have ended RDMA, and the new fault would keep it down.
+    uint64_t before = 0;
+    ASSERT_TRUE(SendUntil([&] {
+      before = Fallbacks();
+      return IsOnRdma();
+    }));
     card::SetFault(fault);
-    ASSERT_TRUE(SendUntil([&] { return Fallbacks() > before; }));
+    ASSERT_TRUE(SendUntil([&] { return Fallbacks() > before; })) << a_.Peer().rdma_text;
     ASSERT_TRUE(KeepsSending());
   }
 
