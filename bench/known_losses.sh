@@ -24,8 +24,8 @@ loss_raft_network() {
 }
 
 # Case: `RaftNetwork` with further fields, beside TCP with protobuf
-# To find the further fields of an entry, RaftNetwork must serialize it. No benchmark in this tree
-# measures the case.
+# To find such a field, RaftNetwork must serialize the entry. No benchmark in this tree measures the
+# case.
 
 # Case: `RaftGroups` with busy groups, beside TCP with protobuf
 # The event loop is a further thread, and notes the position of each follower for the status. The
