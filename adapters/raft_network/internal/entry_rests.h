@@ -108,10 +108,10 @@ bool PutRestsOfEntries(const Message& message, const MessageView& view, ViewStor
   }
 }
 
-// Adds the further fields `rest` to a protobuf entry that has none. Returns false if they are
-// malformed.
+// Sets the context of a protobuf entry. Returns false unless that is all that the further fields
+// `rest` contain, and is short.
 template <typename Entry>
-bool MergeRestOfEntry(absl::string_view rest, Entry* entry) {
+bool SetShortContext([[maybe_unused]] absl::string_view rest, [[maybe_unused]] Entry* entry) {
   if constexpr (kHasStringContext<Entry>) {
     if (rest.size() > 2 && rest.size() - 2 <= kShortBytesMax && rest[0] != 0 &&
         rest[0] == TagOfContext<Entry>() && static_cast<size_t>(rest[1]) == rest.size() - 2) {
@@ -119,7 +119,7 @@ bool MergeRestOfEntry(absl::string_view rest, Entry* entry) {
       return true;
     }
   }
-  return rest.size() <= kSerializedBytesMax && MergeBytes(rest, entry);
+  return false;
 }
 
 }  // namespace hawser::raft_network_internal

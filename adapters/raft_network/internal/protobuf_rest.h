@@ -101,6 +101,9 @@ class KnownFields {
   template <typename Field>
   static bool HasUsualSize() {
     T part;
+    if constexpr (std::is_class_v<ValueOf<Field, T>>) {
+      if (!Field::Get(part).empty()) return false;  // A default has bytes, but no size.
+    }
     if constexpr (std::is_integral_v<ValueOf<Field, T>>) {
       SetNumber<Field>(&part, 127);
     } else {

@@ -79,6 +79,7 @@ class alignas(64) SpareEntries<Message, Fields, true> {
     Entries& entries = *raft_network_internal::MutableEntries(message);
     Swap(&entries);
     if constexpr (kIsProtobuf<Message>) {
+      if (entries.empty()) parsed_bytes_ = 0;
       entries.Clear();
       entries.Reserve(static_cast<int>(view.entries.size()));
       for (const EntryView& each : view.entries) {
@@ -99,18 +100,15 @@ class alignas(64) SpareEntries<Message, Fields, true> {
   void TakeBack(const MessageView& view, Message* message) {
     Entries& entries = *raft_network_internal::MutableEntries(message);
     const size_t count = view.entries.size();
-    if (count == 0 || count > kEntriesMax || entries.data() != array_ ||
-        static_cast<size_t>(entries.size()) != count) {
+    if (count == 0 || count > kEntriesMax || parsed_bytes_ > kParsedBytesMax ||
+        entries.data() != array_ || static_cast<size_t>(entries.size()) != count) {
       return;
     }
     size_t position = 0;
     for (const Entry& entry : std::as_const(entries)) {
-      const EntryView& filled = view.entries[position];
-      const size_t bytes_max = position++ < kLongEntries ? kLongBytesMax : kBytesMax;
-      if (CapacityOf(entry) > bytes_max || filled.unknown_fields.size() > bytes_max) return;
       // The further fields of another entry could have any size.
-      const uint64_t index = field::index::Get(entry);
-      if (kIsProtobuf<Message> && index != filled.index && index != 0) return;
+      if (kIsProtobuf<Message> && !IsSame(entry, view.entries[position])) return;
+      if (CapacityOf(entry) > (position++ < kLongEntries ? kLongBytesMax : kBytesMax)) return;
     }
     Swap(&entries);
   }
@@ -125,6 +123,9 @@ class alignas(64) SpareEntries<Message, Fields, true> {
   static constexpr size_t kEntriesMax = 1024;
   static constexpr size_t kBytesMax = 1 << 10;
 
+  // Protobuf keeps the memory of each further field that it has parsed, and of each element of one.
+  static constexpr size_t kParsedBytesMax = 32 << 10;
+
   static constexpr bool kHasContext =
       kIsProtobuf<Message> ? kHasStringContext<Entry> : kHasContextBytes<Entry>;
 
@@ -136,6 +137,11 @@ class alignas(64) SpareEntries<Message, Fields, true> {
     }
   }
 
+  static bool IsSame(const Entry& entry, const EntryView& view) {
+    return static_cast<uint64_t>(field::index::Get(entry)) == view.index &&
+           static_cast<uint64_t>(field::term::Get(entry)) == view.term;
+  }
+
   static size_t CapacityOf(const Entry& entry) {
     size_t bytes = field::data::Get(entry).capacity();
     if constexpr (kHasContext) bytes += field::context::Get(entry).capacity();
@@ -143,7 +149,7 @@ class alignas(64) SpareEntries<Message, Fields, true> {
   }
 
   // Returns false if `view` has a field that needs Conversion::Read.
-  static bool Overwrite(const EntryView& view, Entry* entry) {
+  bool Overwrite(const EntryView& view, Entry* entry) {
     absl::string_view rest;
     if (!view.unknown_fields.empty()) {
       rest = Unwrap(kFurtherTag, view.unknown_fields);
@@ -153,7 +159,9 @@ class alignas(64) SpareEntries<Message, Fields, true> {
     raft_network_internal::CopyNumbers(view, entry);
     if constexpr (kIsProtobuf<Message>) {
       AssignBytes(view.data, entry->mutable_data());
-      return rest.empty() || raft_network_internal::MergeRestOfEntry(rest, entry);
+      if (rest.empty() || raft_network_internal::SetShortContext(rest, entry)) return true;
+      parsed_bytes_ += rest.size();
+      return rest.size() <= kSerializedBytesMax && raft_network_internal::MergeBytes(rest, entry);
     } else {
       raft_network_internal::AssignBytes(view.data, &entry->data);
       if constexpr (kHasContext) raft_network_internal::AssignBytes(rest, &entry->context);
@@ -163,6 +171,7 @@ class alignas(64) SpareEntries<Message, Fields, true> {
 
   Entries entries_;
   const void* array_ = nullptr;  // That of the entries that Fill has given away.
+  size_t parsed_bytes_ = 0;      // The further fields that these entries have had.
 };
 
 }  // namespace hawser::raft_network_internal

@@ -243,5 +243,31 @@ TEST_F(SpareExtraTest, MemoryOfALargeFurtherFieldDoesNotStay) {
   Carry(AppendOf(1, 100), expect_small);
 }
 
+TEST_F(SpareExtraTest, ManyFurtherFieldsEndTheUseOfTheEntries) {
+  odd_ports::DefaultContext append = AppendOf(1, 100);
+  append.mutable_entries(0)->set_extra(std::string(1000, 'x'));
+  int renewals = 0;
+  for (int i = 0; i < 100; ++i) {
+    Carry(append, [](const odd_ports::DefaultContext&) {});
+    Carry(AppendOf(1, 100), [&](const odd_ports::DefaultContext& message) {
+      renewals += message.entries(0).extra().capacity() < 1000 ? 1 : 0;
+    });
+  }
+  EXPECT_EQ(renewals, 3);
+}
+
+using DefaultDataTest = SpareEntriesTest<odd_ports::DefaultData>;
+
+TEST_F(DefaultDataTest, ContextArrivesBesideDataThatIsNotSet) {
+  for (const size_t bytes : {4, 25, 100}) {
+    odd_ports::DefaultData append = AppendOf(0, 0);
+    append.add_entries()->set_context(std::string(bytes, 'c'));
+    Carry(append, [&](const odd_ports::DefaultData& message) {
+      EXPECT_EQ(message.entries(0).context(), append.entries(0).context());
+      EXPECT_EQ(message.entries(0).data(), append.entries(0).data());
+    });
+  }
+}
+
 }  // namespace
 }  // namespace hawser::raft_network_internal
