@@ -46,7 +46,10 @@ void CopyHead(const MessageView& view, Message* message) {
   SetNumber<field::commit>(message, view.commit);
   SetNumber<field::reject>(message, view.reject);
   SetNumber<RejectHintField<Message>>(message, view.reject_hint);
-  if (!view.context.empty()) SetBytes<field::context>(message, view.context);
+  // The default of a context can have bytes.
+  if (!view.context.empty() || !field::context::Get(*message).empty()) {
+    SetBytes<field::context>(message, view.context);
+  }
 }
 
 // Only default functions accept this argument, which shows whether a derived struct inherits them.

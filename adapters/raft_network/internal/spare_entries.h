@@ -79,7 +79,7 @@ class alignas(64) SpareEntries<Message, Fields, true> {
     Entries& entries = *raft_network_internal::MutableEntries(message);
     Swap(&entries);
     if constexpr (kIsProtobuf<Message>) {
-      if (entries.empty()) parsed_bytes_ = 0;
+      parsed_bytes_ = (entries.empty() ? 0 : parsed_bytes_) + kBytesOfUse;
       entries.Clear();
       entries.Reserve(static_cast<int>(view.entries.size()));
       for (const EntryView& each : view.entries) {
@@ -125,6 +125,8 @@ class alignas(64) SpareEntries<Message, Fields, true> {
 
   // Protobuf keeps the memory of each further field that it has parsed, and of each element of one.
   static constexpr size_t kParsedBytesMax = 32 << 10;
+  // Each use counts too, so that a buffer that the Raft has put into such a field does not stay.
+  static constexpr size_t kBytesOfUse = 64;
 
   static constexpr bool kHasContext =
       kIsProtobuf<Message> ? kHasStringContext<Entry> : kHasContextBytes<Entry>;
@@ -138,7 +140,8 @@ class alignas(64) SpareEntries<Message, Fields, true> {
   }
 
   static bool IsSame(const Entry& entry, const EntryView& view) {
-    return static_cast<uint64_t>(field::index::Get(entry)) == view.index &&
+    // The entries of proposals have no index that would tell them apart.
+    return view.index != 0 && static_cast<uint64_t>(field::index::Get(entry)) == view.index &&
            static_cast<uint64_t>(field::term::Get(entry)) == view.term;
   }
 

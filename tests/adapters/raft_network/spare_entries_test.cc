@@ -85,7 +85,11 @@ class SpareEntriesTest : public ::testing::Test {
   static Message AppendOf(size_t entries, size_t bytes) {
     Message append;
     SetNumber<TypeField<Message>>(&append, static_cast<uint64_t>(MessageType::kApp));
-    while (entries-- > 0) SetBytes<field::data>(AddEntry(&append), std::string(bytes, 'd'));
+    for (size_t index = 1; index <= entries; ++index) {
+      Entry* const entry = AddEntry(&append);
+      SetNumber<field::index>(entry, index);
+      SetBytes<field::data>(entry, std::string(bytes, 'd'));
+    }
     return append;
   }
 
@@ -256,6 +260,19 @@ TEST_F(SpareExtraTest, ManyFurtherFieldsEndTheUseOfTheEntries) {
   EXPECT_EQ(renewals, 3);
 }
 
+TEST_F(SpareExtraTest, BufferThatTheRaftPutsIntoAFurtherFieldDoesNotStay) {
+  Carry(AppendOf(1, 100), [](odd_ports::DefaultContext&& message) {
+    message.mutable_entries(0)->mutable_extra()->reserve(1 << 20);
+  });
+  size_t capacity = 0;
+  for (int i = 0; i < 520; ++i) {
+    Carry(AppendOf(1, 100), [&](const odd_ports::DefaultContext& message) {
+      capacity = message.entries(0).extra().capacity();
+    });
+  }
+  EXPECT_LT(capacity, 900u);
+}
+
 using DefaultDataTest = SpareEntriesTest<odd_ports::DefaultData>;
 
 TEST_F(DefaultDataTest, ContextArrivesBesideDataThatIsNotSet) {
@@ -267,6 +284,12 @@ TEST_F(DefaultDataTest, ContextArrivesBesideDataThatIsNotSet) {
       EXPECT_EQ(message.entries(0).data(), append.entries(0).data());
     });
   }
+}
+
+TEST_F(DefaultDataTest, EmptyContextOfAMessageDoesNotBecomeItsDefault) {
+  odd_ports::DefaultData append = AppendOf(1, 10);
+  append.set_context("");
+  Carry(append, [](const odd_ports::DefaultData& message) { EXPECT_EQ(message.context(), ""); });
 }
 
 }  // namespace
