@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
@@ -31,6 +32,12 @@ struct ContentSegment {
   uint64_t total_bytes = 0;
 };
 
+// What a ContentReader knows about its content before the first Read.
+struct ContentSize {
+  std::optional<uint64_t> bytes;
+  uint64_t memory_bytes = 0;  // The part that lies in memory, as it probably will at the receiver.
+};
+
 // Provides the content that this node sends. Implemented by the application.
 //
 // The transport calls Read on the thread of the event loop, and not again before `done` was called.
@@ -51,6 +58,10 @@ class ContentReader {
   // Called on the thread of the event loop if the transfer ends while a Read has not called `done`.
   // A reader that waits for its source should stop waiting, and call or destroy `done`.
   virtual void OnTransferEnded() {}
+
+  // Returns what the receiver of a snapshot should expect. Called before the first Read. A small
+  // snapshot waits less for its place, and the receiver limits the memory of all its snapshots.
+  virtual ContentSize ExpectedSize() const { return {}; }
 };
 
 // Takes the content that this node receives. Implemented by the application.
@@ -74,6 +85,10 @@ class ContentWriter {
   // Called after the last Write if the content is complete and its checksum is right. The transfer
   // succeeds if `done` is called with OkStatus.
   virtual void Finish(Done done) = 0;
+
+  // Returns a number that rises while a slow Write or Finish makes progress, for example with each
+  // file that is synchronized. The sender's ContentTimeouts then begin again.
+  virtual uint64_t StepsDone() const { return 0; }
 };
 
 // The content of a call or snapshot, as one of the two nodes sees it.

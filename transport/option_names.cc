@@ -136,6 +136,7 @@ constexpr Setter kSetters[] = {
     HAWSER_OPTION(peers_max),
     HAWSER_OPTION(content_bytes_per_s_max),
     HAWSER_OPTION(peer_content_bytes_per_s_max),
+    HAWSER_OPTION(incoming_snapshots_max),
     HAWSER_OPTION(append_queue_bytes_max),
     HAWSER_OPTION(bulk_queue_bytes_max),
     HAWSER_OPTION(receive_window_bytes),

@@ -189,6 +189,9 @@ struct Options {
   // 0 means that there is no limit.
   uint64_t content_bytes_per_s_max = 0;
   uint64_t peer_content_bytes_per_s_max = 0;
+  // How many snapshots this node receives and installs at a time, from all senders together.
+  // Further ones wait at their senders (docs/plug_in.md). From 4 to 1024.
+  uint32_t incoming_snapshots_max = 16;
 
   // --- Queues and windows of each peer ---
 

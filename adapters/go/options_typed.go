@@ -213,6 +213,12 @@ func (o Options) WithPeerContentBytesPerSMax(value uint64) Options {
 	return o.with("peer_content_bytes_per_s_max", strconv.FormatUint(value, 10))
 }
 
+// WithIncomingSnapshotsMax sets incoming_snapshots_max. How many snapshots this node receives and
+// installs at a time, from all senders together.
+func (o Options) WithIncomingSnapshotsMax(value uint32) Options {
+	return o.with("incoming_snapshots_max", strconv.FormatUint(uint64(value), 10))
+}
+
 // WithAppendQueueBytesMax sets append_queue_bytes_max. The maximum payload of the queued messages
 // of a lane.
 func (o Options) WithAppendQueueBytesMax(value uint64) Options {

@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 
+#include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "transport/content.h"
@@ -86,6 +87,16 @@ struct RaftCallbacks {
   // Gets each MsgStorageAppend and MsgStorageApply from Send, and queues it for its thread. That
   // thread passes the message's responses to Send when it has done the work.
   std::function<void(Message)> store = nullptr;
+
+  // --- Refusing snapshots ---
+
+  // Decides about a MsgSnap before its data and files travel. `bytes` is their size, or 0 if the
+  // sender has not announced it. An error refuses the snapshot. Your state can change until the
+  // snapshot has arrived, so check it again then.
+  std::function<absl::Status(const Message& snap, uint64_t bytes)> accept_snapshot = nullptr;
+  // Gets the reason why a snapshot for `replica` was refused or has failed, just before
+  // report_snapshot runs.
+  std::function<void(uint64_t replica, const std::string& reason)> report_snapshot_error = nullptr;
 };
 
 }  // namespace hawser

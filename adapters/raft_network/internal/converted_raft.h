@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/status/status.h"
 #include "absl/strings/string_view.h"
 #include "adapters/raft_network/internal/common_fields.h"
 #include "adapters/raft_network/internal/conversion.h"
@@ -52,7 +53,9 @@ PlainCallbacks TakePlainCallbacks(RaftCallbacks<Message>* raft) {
           raft->lease_ms,
           static_cast<bool>(raft->step),
           static_cast<bool>(raft->step_snapshot),
-          static_cast<bool>(raft->wake)};
+          static_cast<bool>(raft->wake),
+          static_cast<bool>(raft->accept_snapshot),
+          std::move(raft->report_snapshot_error)};
 }
 
 // Returns the result of `convert`. Without memory, returns that of `otherwise`.
@@ -98,6 +101,7 @@ class ConvertedRaft final : public PortedRaft {
         step_(std::move(raft->step)),
         step_snapshot_(std::move(raft->step_snapshot)),
         find_snapshot_(std::move(raft->find_snapshot)),
+        accept_snapshot_(std::move(raft->accept_snapshot)),
         store_(std::move(raft->store)) {}
 
   Conveyed Step([[maybe_unused]] int thread, const MessageView& view) override {
@@ -112,6 +116,7 @@ class ConvertedRaft final : public PortedRaft {
   const auto& step() const { return step_; }
   const auto& step_snapshot() const { return step_snapshot_; }
   const auto& find_snapshot() const { return find_snapshot_; }
+  const auto& accept_snapshot() const { return accept_snapshot_; }
   const auto& store() const { return store_; }
 
  private:
@@ -130,6 +135,7 @@ class ConvertedRaft final : public PortedRaft {
   const decltype(Callbacks::step) step_;
   const decltype(Callbacks::step_snapshot) step_snapshot_;
   const decltype(Callbacks::find_snapshot) find_snapshot_;
+  const decltype(Callbacks::accept_snapshot) accept_snapshot_;
   const decltype(Callbacks::store) store_;
 };
 
@@ -187,6 +193,11 @@ class ConvertedSnapshot final : public PortedSnapshot {
   bool Complete(const std::string& metadata) override {
     return SnapshotData<Message, Fields>::Set(metadata, std::move(data_), &message_) &&
            Conversion<Message, Fields>::Complete(further_, &message_);
+  }
+
+  absl::Status Offer(PortedRaft* ported, uint64_t bytes) const override {
+    return static_cast<const ConvertedRaft<Message, Fields>&>(*ported).accept_snapshot()(message_,
+                                                                                         bytes);
   }
 
   void Step(PortedRaft* ported, std::string path, ContentWriter::Done* done) override {

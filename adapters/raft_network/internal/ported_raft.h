@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 
+#include "absl/status/status.h"
 #include "absl/strings/string_view.h"
 #include "adapters/raft_network/raft_callbacks.h"
 #include "codec/message_view.h"
@@ -39,6 +40,8 @@ struct PlainCallbacks {
   bool has_step = false;
   bool has_step_snapshot = false;
   bool has_wake = false;
+  bool has_accept_snapshot = false;
+  std::function<void(uint64_t replica, const std::string& reason)> report_snapshot_error;
 };
 
 // The string or vector in which the data of a snapshot arrives.
@@ -62,6 +65,8 @@ class PortedSnapshot : public SnapshotBuffer {
   virtual void SetSender(uint64_t from, uint64_t term) = 0;
   // Moves the data into the message. Returns false if that cannot take its other fields.
   virtual bool Complete(const std::string& metadata) = 0;
+  // Returns what accept_snapshot of `raft` says about the complete message.
+  virtual absl::Status Offer(PortedRaft* raft, uint64_t bytes) const = 0;
   // Passes the complete message to `raft`, which has begun it. Takes `*done` only if the Raft has
   // step_snapshot.
   virtual void Step(PortedRaft* raft, std::string path, ContentWriter::Done* done) = 0;

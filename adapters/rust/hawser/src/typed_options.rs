@@ -288,6 +288,13 @@ impl Options {
         self.set("peer_content_bytes_per_s_max", &value.to_string())
     }
 
+    /// Sets `incoming_snapshots_max`. How many snapshots this node receives and installs at a time,
+    /// from all senders together.
+    #[must_use]
+    pub fn incoming_snapshots_max(self, value: u32) -> Self {
+        self.set("incoming_snapshots_max", &value.to_string())
+    }
+
     /// Sets `append_queue_bytes_max`. The maximum payload of the queued messages of a lane.
     #[must_use]
     pub fn append_queue_bytes_max(self, value: u64) -> Self {
