@@ -97,6 +97,12 @@ struct RaftCallbacks {
   // Gets the reason why a snapshot for `replica` was refused or has failed, just before
   // report_snapshot runs.
   std::function<void(uint64_t replica, const std::string& reason)> report_snapshot_error = nullptr;
+
+  // --- Groups that sleep ---
+
+  // Runs when the node of `replica` has connected, for the first time or after an outage, whose
+  // report_unreachable comes first. A switch between RDMA and gRPC is not reported.
+  std::function<void(uint64_t replica)> report_reachable = nullptr;
 };
 
 }  // namespace hawser

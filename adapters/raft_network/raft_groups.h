@@ -118,7 +118,8 @@ class RaftGroups {
 
   // --- Groups ---
 
-  // Adds this node's replica of `group`, whose callbacks run in the Deliver of `thread`.
+  // Adds this node's replica of `group`, whose callbacks run in the Deliver of `thread`. It gets
+  // the requests for votes that have arrived for the group within the last second.
   // Errors: AlreadyExists, InvalidArgument (the message names what is missing), FailedPrecondition
   // (there is no transport).
   absl::Status AddGroup(GroupId group, int thread, Raft raft) {

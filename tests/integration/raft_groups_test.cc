@@ -7,6 +7,7 @@
 #include <array>
 #include <atomic>
 #include <chrono>
+#include <map>
 #include <numeric>
 #include <thread>
 #include <utility>
@@ -163,6 +164,26 @@ TEST(RaftGroupsTest, NoOtherMessageCreatesAReplicaAndNoneADeletedOne) {
   b.network.Deliver(0);
   EXPECT_EQ(asked, std::vector<GroupId>{9});
   EXPECT_EQ(warnings, 2);
+}
+
+TEST(RaftGroupsTest, ReturnOfANodeIsReportedToTheGroupsThatHaveAReplicaOnIt) {
+  GroupsNode a(OptionsOf(1), WithReplicaIds());
+  std::map<GroupId, Numbers> reachable;
+  for (const GroupId group : {7, 8}) {
+    Groups::Raft raft = a.replicas[group].Callbacks(11);
+    raft.report_reachable = [&, group](uint64_t replica) { reachable[group].push_back(replica); };
+    ASSERT_TRUE(a.network.AddGroup(group, 0, std::move(raft)).ok());
+  }
+  a.network.SetMembers(7, Lists{{11, 23}}, /*index=*/0);
+  a.network.SetMembers(8, Lists{{11, 31}}, /*index=*/0);
+  for (const size_t starts : {1, 2}) {
+    GroupsNode b(OptionsOf(2));
+    a.ConnectTo(&b);
+    ASSERT_TRUE(DeliverUntil({&a}, [&] { return reachable[7].size() >= starts; }));
+    EXPECT_EQ(a.replicas[7].unreachable.empty(), starts == 1);
+  }
+  EXPECT_EQ(reachable[7], (Numbers{23, 23}));
+  EXPECT_EQ(reachable[8], Numbers());
 }
 
 TEST(RaftGroupsTest, ForwardedRequestsReachTheRaftOnlyFromItsMembers) {

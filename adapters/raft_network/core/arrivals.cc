@@ -2,7 +2,17 @@
 
 #include <algorithm>
 
+#include "transport/memory/message_pool.h"
+#include "transport/memory/receive_memory.h"
+
 namespace hawser::raft_network_internal {
+
+Lease CopyToBlock(MessageView* view) {
+  const size_t struct_bytes = StructBytes(*view);
+  ReceiveBlock* const block = ReceiveBlock::Make(struct_bytes + PayloadBytes(*view));
+  if (block != nullptr) CopyContent(block->data(), block->data() + struct_bytes, view);
+  return Lease(block);
+}
 
 size_t Arrivals::MoveTo(Replica* replica, Arrivals* other) {
   for (indexed_ = std::max(indexed_, next_); indexed_ < arrivals_.size(); ++indexed_) {

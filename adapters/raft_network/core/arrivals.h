@@ -48,6 +48,9 @@ struct Parcel {
   Work work;
 };
 
+// Copies the content of `*view` to a block of its own. Returns an empty Lease without memory.
+Lease CopyToBlock(MessageView* view);
+
 // One message or piece of work.
 struct Arrival {
   Arrival(Replica* replica, const BundledHead& of_record, uint32_t in_parcel)

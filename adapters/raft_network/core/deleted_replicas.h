@@ -17,7 +17,7 @@ namespace hawser::raft_network_internal {
 // A deleted replica has confirmed nothing to a leader that was elected without it. Such a leader
 // still lists it if the other nodes delete the group later, or apply the removal later.
 //
-// Each Deliverer owns one. Thread-safe.
+// The Inboxes own one. Thread-safe.
 class DeletedReplicas {
  public:
   static constexpr size_t kReplicasMax = 65536;

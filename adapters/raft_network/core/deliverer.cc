@@ -127,7 +127,7 @@ ABSL_ATTRIBUTE_NOINLINE void Deliverer::HandleUnknown(int thread, GroupId group,
 // With any other message, a former member could bring deleted replicas back, and lead them.
 bool Deliverer::MayCreate(GroupId group, const MessageView& view) {
   const bool is_heartbeat = view.type == MessageType::kHeartbeat;
-  if (is_heartbeat && view.commit == 0 && !deleted_.Contains(group, view.to)) return true;
+  if (is_heartbeat && view.commit == 0 && !inboxes_->WasRemoved(group, view.to)) return true;
   context_->warnings.Repeat(
       is_heartbeat ? "not created" : "group",
       absl::StrCat("messages of member ", view.from, " for ", MemberName(group, view.to),
@@ -139,7 +139,7 @@ bool Deliverer::MayCreate(GroupId group, const MessageView& view) {
 
 ABSL_ATTRIBUTE_NOINLINE bool Deliverer::AdmitRequest(Replica* replica, NodeId from,
                                                      const MessageView& view) {
-  if (view.type == MessageType::kVote || view.type == MessageType::kPreVote) {
+  if (AsksForVote(view.type)) {
     notices_->Notify(replica, view.from, from);
     return replica->OnMessage(from, view);
   }
@@ -193,9 +193,10 @@ ABSL_ATTRIBUTE_NOINLINE void Deliverer::WarnOf(const Dropped& dropped) {
   }
   if (dropped.unknown.has_value()) {
     context_->warnings.Repeat(
-        "group", absl::StrCat("messages of node ", dropped.unknown->first,
-                              " are dropped, because this node lacks their replica of group ",
-                              dropped.unknown->second));
+        "unknown group",
+        absl::StrCat("messages of node ", dropped.unknown->first,
+                     " are dropped, because this node lacks their replica of group ",
+                     dropped.unknown->second));
   }
 }
 

@@ -9,7 +9,6 @@
 
 #include "adapters/raft_network/core/arrivals.h"
 #include "adapters/raft_network/core/context.h"
-#include "adapters/raft_network/core/deleted_replicas.h"
 #include "adapters/raft_network/core/inboxes.h"
 #include "adapters/raft_network/core/removal_notices.h"
 #include "base/mutex.h"
@@ -35,11 +34,6 @@ class Deliverer {
   // Queues a handler or the callback of a call. REQUIRES: there is one thread.
   void PostForCall(Work work);
 
-  // Keeps messages from creating a replica again.
-  void OnDeleted(const Replica& replica) {
-    if (context_->settings.on_unknown_replica) deleted_.Add(replica.group(), replica.id());
-  }
-
  private:
   struct alignas(64) Thread {
     BundleReader reader;
@@ -63,7 +57,6 @@ class Deliverer {
   Context* const context_;
   Inboxes* const inboxes_;
   RemovalNotices* const notices_;
-  DeletedReplicas deleted_;
   std::vector<Thread> threads_;
   Mutex mu_;
   std::deque<Work> for_calls_ ABSL_GUARDED_BY(mu_);

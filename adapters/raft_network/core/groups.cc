@@ -96,6 +96,7 @@ absl::Status Groups::AddGroup(GroupId group, int thread, PlainCallbacks callback
   if (context_.settings.node_of ? callbacks.replica == 0 : id != self) {
     return absl::InvalidArgumentError("Raft::replica and Settings::node_of need each other");
   }
+  if (callbacks.report_reachable) returns_.Enable();
   const auto replica = std::make_shared<Replica>(&context_, group, id, thread, std::move(callbacks),
                                                  std::move(raft));
   if (inboxes_.Add(replica)) return absl::OkStatus();
@@ -111,7 +112,6 @@ void Groups::RemoveGroup(GroupId group) {
     context_.node->SetMembers(group, {}).IgnoreError();
   });
   context_.node->ReportLeader(group, /*leader=*/0, /*term=*/0);
-  deliverer_.OnDeleted(*replica);
   inboxes_.Move(replica, kNoThread);
   CancelSnapshots(context_, replica.get());
 }

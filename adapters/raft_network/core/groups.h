@@ -19,6 +19,7 @@
 #include "adapters/raft_network/core/received_snapshots.h"
 #include "adapters/raft_network/core/receiver.h"
 #include "adapters/raft_network/core/removal_notices.h"
+#include "adapters/raft_network/core/returns.h"
 #include "adapters/raft_network/internal/group_node.h"
 #include "transport/peer/bundle_handler.h"
 #include "transport/raft_handler.h"
@@ -79,6 +80,9 @@ class Groups final : public RaftHandler, public BundleHandler {
   void OnUnreachable(NodeId node, const LossReport& report) override {
     receiver_.OnUnreachable(node, report);
   }
+  void OnPeerChange(NodeId node, bool up, LinkKind, CloseReason) override {
+    returns_.OnPeerChange(node, up);
+  }
   std::unique_ptr<ContentWriter> OnSnapshot(NodeId from, GroupId group,
                                             const MessageView& view) override {
     return snapshots_.OnSnapshot(from, group, view);
@@ -103,6 +107,7 @@ class Groups final : public RaftHandler, public BundleHandler {
   Inboxes inboxes_{&context_};
   RemovalNotices notices_{&context_, &inboxes_};
   Receiver receiver_{&context_, &inboxes_};
+  Returns returns_{&inboxes_};
   Deliverer deliverer_{&context_, &inboxes_, &notices_};
   ReceivedSnapshots snapshots_{&context_, &inboxes_};
 };

@@ -15,9 +15,19 @@ Inboxes::Inboxes(const Context* context)
 // --- Replicas ---
 
 bool Inboxes::Add(const SharedReplica& replica) {
-  const std::lock_guard<std::mutex> lock(mutex_);
+  std::unique_lock<std::mutex> lock(mutex_);
   if (context_->settings.kind == GroupSettings::Kind::kSingleGroup) only_replica_ = replica;
-  return routes_.try_emplace(replica->group(), Route{replica, replica->thread(), {}}).second;
+  const GroupId group = replica->group();
+  if (!routes_.try_emplace(group, Route{replica, replica->thread(), {}}).second) return false;
+  std::vector<Parcel> requests = early_votes_.Take(group, context_->clock->NowNs());
+  if (requests.empty() || WasRemoved(group, replica->id())) return true;
+  Inbox& inbox = inboxes_[replica->thread()];
+  for (Parcel& request : requests) {
+    inbox.waiting.AddParcel(std::move(request));
+    inbox.waiting.Add(replica.get());
+  }
+  Announce(&inbox, &lock);
+  return true;
 }
 
 SharedReplica Inboxes::Find(GroupId group) const {
@@ -53,7 +63,10 @@ void Inboxes::Move(const SharedReplica& replica, int thread) {
   Inbox& old = inboxes_[replica->thread()];
   replica->set_thread(thread);
   old.waiting.Keep(replica);
-  if (thread == kNoThread) return static_cast<void>(routes_.erase(replica->group()));
+  if (thread == kNoThread) {
+    routes_.erase(replica->group());
+    return deleted_.Add(replica->group(), replica->id());
+  }
   Inbox& inbox = inboxes_[thread];
   size_t moved = old.taken.MoveTo(replica.get(), &inbox.waiting);
   if (!context_->HasBug(PlantedBug::kMoveLeavesRecords)) {
@@ -75,13 +88,33 @@ ABSL_ATTRIBUTE_ALWAYS_INLINE inline Inboxes::Target Inboxes::TargetOf(GroupId gr
   return {&inbox, nullptr, &inbox.unknown};
 }
 
-ABSL_ATTRIBUTE_ALWAYS_INLINE inline bool Inboxes::Admit(const Target& target, NodeId from,
-                                                        GroupId group, MessageType type) const {
-  Inbox& inbox = *target.inbox;
-  if (target.replica == nullptr && !context_->settings.on_unknown_replica) {
-    inbox.dropped.unknown = {from, group};
+ABSL_ATTRIBUTE_NOINLINE bool Inboxes::OnUnknown(Inbox* inbox, NodeId from, GroupId group,
+                                                const MessageView& view) {
+  if (AsksForVote(view.type)) {
+    const auto dropped = early_votes_.Keep(from, group, view, context_->clock->NowNs());
+    if (dropped.has_value()) inbox->dropped.unknown = dropped;
     return false;
   }
+  early_votes_.Drop(from, group);
+  if (context_->settings.on_unknown_replica) return true;
+  inbox->dropped.unknown = {from, group};
+  return false;
+}
+
+ABSL_ATTRIBUTE_NOINLINE bool Inboxes::OnUnknown(Inbox* inbox, NodeId from,
+                                                const BundledHead& head) {
+  if (AsksForVote(head.type)) {
+    BundleReader reader;
+    // Deliver reports a malformed record.
+    return !reader.ReadBody(head) || OnUnknown(inbox, from, head.group, reader.message());
+  }
+  MessageView view;
+  view.type = head.type;
+  return OnUnknown(inbox, from, head.group, view);
+}
+
+ABSL_ATTRIBUTE_ALWAYS_INLINE inline bool Inboxes::Admit(const Target& target, MessageType type) {
+  Inbox& inbox = *target.inbox;
   Count& count = *target.count;
   if (count.round != inbox.round) count = {inbox.round, 0};
   if (ABSL_PREDICT_FALSE(count.messages >= kOwnPlaces)) {
@@ -116,7 +149,9 @@ bool Inboxes::AdmitLease(Inbox* inbox, NodeId from, const Lease& lease) const {
   std::unique_lock<std::mutex> lock(mutex_);
   const Target target = TargetOf(group);
   if (!lease->empty() && charge == nullptr && !AdmitLease(target.inbox, from, *lease)) return false;
-  if (Admit(target, from, group, view.type)) {
+  if ((ABSL_PREDICT_TRUE(target.replica != nullptr) ||
+       OnUnknown(target.inbox, from, group, view)) &&
+      Admit(target, view.type)) {
     target.inbox->waiting.AddParcel(from, group, view, std::move(*lease), std::move(charge));
     target.inbox->waiting.Add(target.replica);
   }
@@ -145,9 +180,8 @@ ABSL_ATTRIBUTE_NOINLINE void Inboxes::OpenBundle(Inbox* inbox, NodeId from, cons
       }
       inbox.waiting.AddParcel(from, /*of_group=*/0, MessageView(), lease.Share());
     }
-    if (Admit(target, from, head.group, head.type)) {
-      inbox.waiting.Add(target.replica, head);
-    }
+    if (ABSL_PREDICT_FALSE(target.replica == nullptr) && !OnUnknown(&inbox, from, head)) continue;
+    if (Admit(target, head.type)) inbox.waiting.Add(target.replica, head);
   }
   for (Inbox* const inbox : opened_) inbox->opened = Opened::kNotYet;
   // Only a single inbox is announced at once, which releases the lock.

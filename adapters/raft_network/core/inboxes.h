@@ -16,6 +16,8 @@
 #include "absl/types/span.h"
 #include "adapters/raft_network/core/arrivals.h"
 #include "adapters/raft_network/core/context.h"
+#include "adapters/raft_network/core/deleted_replicas.h"
+#include "adapters/raft_network/core/early_votes.h"
 #include "adapters/raft_network/core/replica.h"
 #include "codec/bundle.h"
 #include "transport/types.h"
@@ -50,8 +52,11 @@ class Inboxes {
 
   // --- Replicas ---
 
-  // Returns false if the node has a replica of that group.
+  // Returns false if the node has a replica of that group. Otherwise, queues the requests for votes
+  // that have waited for the group, unless this replica was removed before.
   bool Add(const SharedReplica& replica);
+  // Returns true if Move has removed that replica lately.
+  bool WasRemoved(GroupId group, uint64_t id) const { return deleted_.Contains(group, id); }
   // Returns null if the node has no replica of `group`.
   SharedReplica Find(GroupId group) const;
   // Like Find for each of `groups`. REQUIRES: the elements of `replicas` are null.
@@ -158,7 +163,11 @@ class Inboxes {
 
   Target TargetOf(GroupId group);
   // Takes a place for a message, or records that it is dropped.
-  bool Admit(const Target& target, NodeId from, GroupId group, MessageType type) const;
+  static bool Admit(const Target& target, MessageType type);
+  // Take a message for a group without a replica. Return true if it must be queued, for
+  // on_unknown_replica. A request for a vote waits for Add instead.
+  bool OnUnknown(Inbox* inbox, NodeId from, GroupId group, const MessageView& view);
+  bool OnUnknown(Inbox* inbox, NodeId from, const BundledHead& head);
   // Counts `lease` for `inbox`. Returns false if that would be above its share.
   bool AdmitLease(Inbox* inbox, NodeId from, const Lease& lease) const;
   void OpenBundle(Inbox* inbox, NodeId from, const Lease& lease);
@@ -167,7 +176,7 @@ class Inboxes {
   void Poll(const Inbox& inbox, int64_t deadline_ns);
 
   const Context* const context_;
-  // Protects the routes and the inboxes. No code of the application runs with it.
+  // Protects the routes, the inboxes and the early votes. No code of the application runs with it.
   mutable std::mutex mutex_;
   absl::flat_hash_map<GroupId, Route, GroupHash> routes_;
   std::vector<Inbox> inboxes_;
@@ -176,6 +185,8 @@ class Inboxes {
   std::vector<Inbox*> opened_;
   std::vector<Inbox*> unannounced_;
   std::atomic<bool> polls_{false};
+  EarlyVotes early_votes_;
+  DeletedReplicas deleted_;
 };
 
 inline bool IsRequest(MessageType type) {

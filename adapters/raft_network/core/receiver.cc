@@ -22,14 +22,6 @@ class NoAccount final : public ReceiveAccount {
   void Uncharge(uint64_t) override {}
 };
 
-// Copies the content of `*view` to a block of its own. Returns an empty Lease without memory.
-Lease CopyToBlock(MessageView* view) {
-  const size_t struct_bytes = StructBytes(*view);
-  ReceiveBlock* const block = ReceiveBlock::Make(struct_bytes + PayloadBytes(*view));
-  if (block != nullptr) CopyContent(block->data(), block->data() + struct_bytes, view);
-  return Lease(block);
-}
-
 void ReportNodes(Replica* replica, const std::set<NodeId>& nodes) {
   const int thread = replica->thread();
   for (const uint64_t id : replica->ReplicasOn(nodes)) {

@@ -55,7 +55,8 @@ PlainCallbacks TakePlainCallbacks(RaftCallbacks<Message>* raft) {
           static_cast<bool>(raft->step_snapshot),
           static_cast<bool>(raft->wake),
           static_cast<bool>(raft->accept_snapshot),
-          std::move(raft->report_snapshot_error)};
+          std::move(raft->report_snapshot_error),
+          std::move(raft->report_reachable)};
 }
 
 // Returns the result of `convert`. Without memory, returns that of `otherwise`.

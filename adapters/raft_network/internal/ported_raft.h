@@ -42,6 +42,7 @@ struct PlainCallbacks {
   bool has_wake = false;
   bool has_accept_snapshot = false;
   std::function<void(uint64_t replica, const std::string& reason)> report_snapshot_error;
+  std::function<void(uint64_t replica)> report_reachable;
 };
 
 // The string or vector in which the data of a snapshot arrives.
