@@ -6,16 +6,19 @@ import unittest
 
 import installed
 
-# The sources of each page. examples_test, go_test and rust_test compile them with an installed
-# Hawser and run them. tests/integration/etcd_raft runs those for RocksDB.
+# The sources of each page or section. examples_test, go_test and rust_test compile them with an
+# installed Hawser and run them. tests/integration runs the recipes.
 SOURCES = {
     "README.md": ("examples/ready_loop.cc",),
     "docs/c_api.md": ("examples/snapshot_pipe.c",),
     "docs/go.md": ("adapters/go/examples/echo/main.go",),
     "docs/hashicorp.md": ("adapters/go/hashicorp/example_test.go",),
-    "docs/many_groups.md": ("examples/shards.cc",),
+    "docs/many_groups.md": ("examples/shards.cc", "tests/integration/etcd_raft/range_store.h",
+                            "tests/integration/etcd_raft/sleeping_test.cc"),
     "docs/openraft.md": ("adapters/rust/hawser-openraft/examples/three_servers.rs",
                          "adapters/rust/hawser-openraft/tests/network/programs.rs"),
+    "docs/plug_in.md#Your own port, and tests without ports": (
+        "tests/integration/in_process.h", "tests/integration/raft_histories_test.cc"),
     "docs/rocksdb.md": ("examples/rocksdb_own_database.h", "examples/rocksdb_shard.h",
                         "examples/rocksdb_shared_database.h", "examples/shard_snapshots.h",
                         "tests/integration/etcd_raft/replica.cc"),
@@ -29,8 +32,11 @@ COMMAND = re.compile(r"(cargo|cc|cd|go) |tools/")
 
 
 def read(path):
+    """Returns a file, or for "PATH#HEADING", that section of a page."""
+    path, _, heading = path.partition("#")
     with open(path, encoding="utf-8") as file:
-        return file.read()
+        text = file.read()
+    return re.split(r"\n##+ ", text.split(f"# {heading}\n")[1])[0] if heading else text
 
 
 def code_blocks(page):

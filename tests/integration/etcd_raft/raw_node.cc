@@ -44,6 +44,10 @@ void RawNode::Bootstrap(const std::vector<uint64_t>& voters) {
   Change({"bootstrap", absl::StrJoin(voters, " ")});
 }
 
+void RawNode::Initialize(const raftpb::Snapshot& snapshot, const raftpb::HardState& state) {
+  Change({"initialize", snapshot.SerializeAsString(), state.SerializeAsString()});
+}
+
 void RawNode::Tick() { Change({"tick"}); }
 
 void RawNode::Campaign() { Change({"campaign"}); }
@@ -75,6 +79,14 @@ void RawNode::ReportSnapshot(uint64_t peer, bool succeeded) {
 RaftStatus RawNode::Status() {
   const Response fields = Call({"status"});
   return {std::stoull(fields.at(0)), std::stoull(fields.at(1)), std::stoull(fields.at(2))};
+}
+
+raftpb::HardState RawNode::HardState() {
+  return Parse<raftpb::HardState>(Call({"hard_state"}).at(0));
+}
+
+uint64_t RawNode::Matched(uint64_t peer) {
+  return std::stoull(Call({"matched", absl::StrCat(peer)}).at(0));
 }
 
 std::optional<Ready> RawNode::TakeReady() {

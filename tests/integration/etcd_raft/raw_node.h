@@ -44,6 +44,8 @@ class RawNode {
   RawNode(uint64_t id, const std::string& log, const RaftConfig& config);
 
   void Bootstrap(const std::vector<uint64_t>& voters);
+  // Stores both arguments in an empty log, and restarts the Raft from that log.
+  void Initialize(const raftpb::Snapshot& snapshot, const raftpb::HardState& state);
   void Tick();
   void Campaign();
   void TransferLeader(uint64_t to);
@@ -54,6 +56,9 @@ class RawNode {
   void ReportUnreachable(uint64_t peer);
   void ReportSnapshot(uint64_t peer, bool succeeded);
   RaftStatus Status();
+  raftpb::HardState HardState();
+  // Returns the last index that `peer` has confirmed to this leader.
+  uint64_t Matched(uint64_t peer);
 
   // Returns nothing if there is no Ready. Otherwise, SaveReady and Advance must follow.
   std::optional<Ready> TakeReady();

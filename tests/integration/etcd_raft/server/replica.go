@@ -11,6 +11,7 @@ import (
 // A replica is a RawNode with its storage.
 type replica struct {
 	node    *raft.RawNode
+	config  raft.Config
 	storage *storage
 	ready   raft.Ready // The last one that the test has taken.
 }
@@ -26,7 +27,7 @@ func openReplica(path string, config raft.Config) (*replica, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &replica{node: node, storage: storage}, nil
+	return &replica{node: node, config: config, storage: storage}, nil
 }
 
 // run performs one operation. The methods of RawNode in ../raw_node.h describe them.
@@ -34,6 +35,8 @@ func (r *replica) run(operation string, arguments record) (record, error) {
 	switch operation {
 	case "bootstrap":
 		return nil, r.bootstrap(bytes.Fields(arguments[0]))
+	case "initialize":
+		return nil, r.initialize(arguments[0], arguments[1])
 	case "tick":
 		r.node.Tick()
 	case "campaign":
@@ -56,6 +59,11 @@ func (r *replica) run(operation string, arguments record) (record, error) {
 		r.node.ReportSnapshot(numberIn(arguments[0]), raft.SnapshotFailure)
 	case "status":
 		return r.status()
+	case "hard_state":
+		state := r.node.BasicStatus().HardState
+		return record{messageField(&state)}, nil
+	case "matched":
+		return record{numberField(r.node.Status().Progress[numberIn(arguments[0])].Match)}, nil
 	case "take_ready":
 		return r.takeReady(), nil
 	case "save_ready":
@@ -89,6 +97,15 @@ func (r *replica) bootstrap(voters [][]byte) error {
 		peers = append(peers, raft.Peer{ID: numberIn(voter)})
 	}
 	return r.node.Bootstrap(peers)
+}
+
+// initialize stores a snapshot and a HardState, and replaces the RawNode by one that has both.
+func (r *replica) initialize(snapshot, state []byte) error {
+	err := r.storage.save(record{[]byte(installSnapshot), snapshot, []byte(setHardState), state})
+	if err == nil {
+		r.node, err = raft.NewRawNode(&r.config)
+	}
+	return err
 }
 
 func (r *replica) step(field []byte) error {
