@@ -52,7 +52,6 @@ GroupProcess::GroupProcess(GroupWorld* world, NodeId id, uint64_t incarnation,
   if (scenario.has_replica_ids) {
     settings.node_of = [&scenario](GroupId, uint64_t replica) { return scenario.NodeOf(replica); };
   }
-  if (id == scenario.node_without_bundles) settings.kind = GroupSettings::Kind::kSingleGroup;
   groups_ = std::make_unique<raft_network_internal::Groups>(std::move(settings));
 
   Options options = scenario.options;
@@ -73,6 +72,9 @@ GroupProcess::GroupProcess(GroupWorld* world, NodeId id, uint64_t incarnation,
                                      incarnation, parts);
   if (scenario.seed % 2 == 0) node_->links().events_max = 64;
   HAWSER_CHECK(groups_->Attach(node_->node()).ok());
+  if (id == scenario.node_without_bundles) {
+    node_->node()->ServeGroups(/*bundles=*/nullptr, /*unconfirmed_bytes_max=*/0);
+  }
   for (NodeId peer = 1; peer <= scenario.nodes; ++peer) {
     if (peer != id) node_->AddPeer(peer);
   }
