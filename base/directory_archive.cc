@@ -1,15 +1,20 @@
 #include "base/directory_archive.h"
 
 #include <fcntl.h>
+#include <linux/magic.h>
+#include <sys/statfs.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
+#include <cstring>
 #include <filesystem>
 #include <system_error>
 #include <utility>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
@@ -26,6 +31,14 @@ constexpr char kEndRecord = 'e';
 constexpr size_t kArchiveHeadBytes = 1 + 2 + 8;
 // Limits the recursion of those who walk the tree.
 constexpr size_t kArchiveDepthMax = 64;
+
+// Directories, and files below this size, are small entries: fsync takes longer than writing them.
+constexpr uint64_t kSmallEntryBytes = 1 << 20;
+// An archive with more small entries synchronizes them in batches.
+constexpr size_t kFewEntriesMax = 64;
+// A batch shows no progress while it is synchronized, so even a slow disk must need only seconds.
+constexpr size_t kBatchEntriesMax = 8192;
+constexpr uint64_t kBatchBytesMax = 64 << 20;
 
 std::string RecordHead(char kind, absl::string_view name, uint64_t size) {
   std::string head(kArchiveHeadBytes, kind);
@@ -51,14 +64,51 @@ bool IsPlainName(absl::string_view name) {
          name.find_first_of(absl::string_view("/\0", 2)) == absl::string_view::npos;
 }
 
-}  // namespace
+// Orders names by their components, so that the entries of a directory follow it directly.
+bool IsEarlierEntry(const DirectoryEntry& a, const DirectoryEntry& b) {
+  const auto rank = [](char c) { return c == '/' ? 0 : static_cast<unsigned char>(c); };
+  return absl::c_lexicographical_compare(a.name, b.name,
+                                         [&](char x, char y) { return rank(x) < rank(y); });
+}
 
-bool WriteAhead(int fd, absl::string_view bytes) {
+// Returns the number of small entries at the beginning of `records`, up to kFewEntriesMax.
+size_t LeadingSmallEntries(absl::string_view records) {
+  size_t count = 0;
+  for (; count < kFewEntriesMax && records.size() >= kArchiveHeadBytes; ++count) {
+    const auto size = LoadLittle<uint64_t>(&records[3]);
+    if (records[0] == kEndRecord || size >= kSmallEntryBytes) break;
+    const size_t bytes = kArchiveHeadBytes + LoadLittle<uint16_t>(&records[1]) + size;
+    records = absl::ClippedSubstr(records, bytes);
+  }
+  return count;
+}
+
+// Returns true if syncfs stores all files in the file system of `fd`, and reports each failure
+// since `fd` was opened. Linux reports failures from 5.8 on. With FUSE, network file systems and
+// overlays, syncfs can succeed without reaching the storage, or without its errors.
+bool IsSyncfsReliable(int fd) {
+  constexpr uint32_t kTypes[] = {EXT4_SUPER_MAGIC, XFS_SUPER_MAGIC, BTRFS_SUPER_MAGIC, TMPFS_MAGIC};
+  utsname kernel = {};
+  struct statfs file_system = {};
+  return uname(&kernel) == 0 && strverscmp(kernel.release, "5.8") >= 0 &&
+         fstatfs(fd, &file_system) == 0 &&
+         absl::c_linear_search(kTypes, static_cast<uint32_t>(file_system.f_type));
+}
+
+// Returns false and sets errno after an error.
+bool WriteAllBytes(int fd, absl::string_view bytes) {
   while (!bytes.empty()) {
     const ssize_t count = TEMP_FAILURE_RETRY(write(fd, bytes.data(), bytes.size()));
     if (count < 0) return false;
     bytes.remove_prefix(static_cast<size_t>(count));
   }
+  return true;
+}
+
+}  // namespace
+
+bool WriteAhead(int fd, absl::string_view bytes) {
+  if (!WriteAllBytes(fd, bytes)) return false;
   sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE);  // fsync reports an error.
   return true;
 }
@@ -113,10 +163,7 @@ absl::Status ArchiveReader::Begin() {
   absl::StatusOr<std::vector<DirectoryEntry>> items = stamp_->List();
   if (!items.ok()) return items.status();
   items_ = *std::move(items);
-  // Paths compare by their components, so the entries of a directory follow it directly.
-  std::sort(items_.begin(), items_.end(), [](const DirectoryEntry& a, const DirectoryEntry& b) {
-    return std::filesystem::path(a.name) < std::filesystem::path(b.name);
-  });
+  absl::c_sort(items_, IsEarlierEntry);
   uint64_t bytes = kArchiveHeadBytes;
   for (const DirectoryEntry& item : items_) {
     if (IsLockOfDatabase(item)) {
@@ -181,7 +228,8 @@ absl::Status ArchiveWriter::Write(absl::string_view bytes) {
 }
 
 absl::Status ArchiveWriter::Finish() {
-  return ended_ ? absl::OkStatus() : absl::DataLossError("the directory is incomplete");
+  if (!ended_) return absl::DataLossError("the directory is incomplete");
+  return batch_entries_ > 0 ? SyncBatch() : absl::OkStatus();
 }
 
 absl::Status ArchiveWriter::TakeHead(absl::string_view* bytes) {
@@ -195,7 +243,18 @@ absl::Status ArchiveWriter::TakeHead(absl::string_view* bytes) {
   if (missing() > 0) return absl::OkStatus();
   const std::string head = std::exchange(head_, {});
   name_ = head.substr(kArchiveHeadBytes);
-  return BeginRecord(head[0], LoadLittle<uint64_t>(&head[3]));
+  const auto size = LoadLittle<uint64_t>(&head[3]);
+  if (mode_ == SyncMode::kFewEntries && head[0] != kEndRecord && size < kSmallEntryBytes) {
+    CountSmallEntry(absl::ClippedSubstr(*bytes, size));
+  }
+  return BeginRecord(head[0], size);
+}
+
+void ArchiveWriter::CountSmallEntry(absl::string_view next_records) {
+  ++small_entries_;
+  // Looking ahead saves the calls of fsync for the first entries.
+  if (small_entries_ + LeadingSmallEntries(next_records) <= kFewEntriesMax) return;
+  mode_ = IsSyncfsReliable(directory_) ? SyncMode::kBatches : SyncMode::kNoSyncfs;
 }
 
 absl::Status ArchiveWriter::BeginRecord(char kind, uint64_t size) {
@@ -209,11 +268,16 @@ absl::Status ArchiveWriter::BeginRecord(char kind, uint64_t size) {
   }
   // Each record lies directly in a directory that this writer has created, and it creates no links.
   const size_t parent_bytes = open_.empty() ? 0 : open_.back().size();
-  if (!IsPlainName(absl::string_view(name_).substr(parent_bytes)) ||
-      open_.size() >= kArchiveDepthMax) {
+  if (!IsPlainName(absl::string_view(name_).substr(parent_bytes))) {
     return absl::InvalidArgumentError(
         absl::StrCat("the name \"", absl::CEscape(name_.substr(0, 100)), "\" is not allowed"));
   }
+  if (open_.size() >= kArchiveDepthMax) {
+    return absl::InvalidArgumentError(absl::StrCat("the directory exceeds the depth limit of ",
+                                                   kArchiveDepthMax, " levels at \"",
+                                                   absl::CEscape(name_.substr(0, 100)), "\""));
+  }
+  ++*steps_;
   if (kind == kDirectoryRecord) {
     open_.push_back(absl::StrCat(name_, "/"));
     return mkdirat(directory_, name_.c_str(), 0700) == 0 ? absl::OkStatus() : Error("create");
@@ -221,29 +285,64 @@ absl::Status ArchiveWriter::BeginRecord(char kind, uint64_t size) {
   constexpr int kFlags = O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC;
   file_ = TEMP_FAILURE_RETRY(openat(directory_, name_.c_str(), kFlags, 0600));
   if (file_ < 0) return Error("create");
+  file_bytes_ = size;
   left_ = size;
   return left_ == 0 ? EndFile() : absl::OkStatus();
 }
 
 absl::Status ArchiveWriter::TakeFileBytes(absl::string_view* bytes) {
   const absl::string_view taken = bytes->substr(0, std::min<uint64_t>(left_, bytes->size()));
-  if (!WriteAhead(file_, taken)) return Error("write");
+  const bool written = IsFileBatched() ? WriteAllBytes(file_, taken) : WriteAhead(file_, taken);
+  if (!written) return Error("write");
   bytes->remove_prefix(taken.size());
   left_ -= taken.size();
   return left_ == 0 ? EndFile() : absl::OkStatus();
 }
 
 absl::Status ArchiveWriter::EndFile() {
+  if (IsFileBatched()) {
+    if (close(std::exchange(file_, -1)) != 0) return Error("close");
+    return AddToBatch(file_bytes_);
+  }
   if (TEMP_FAILURE_RETRY(fsync(file_)) != 0) return Error("fsync");
+  ++*steps_;
   close(std::exchange(file_, -1));
   return absl::OkStatus();
 }
 
 absl::Status ArchiveWriter::LeaveDirectories(absl::string_view name) {
   for (; !open_.empty() && !absl::StartsWith(name, open_.back()); open_.pop_back()) {
-    if (!SyncDirectory(directory_, open_.back())) return Error("fsync the directory before");
+    if (mode_ == SyncMode::kBatches) {
+      if (absl::Status added = AddToBatch(0); !added.ok()) return added;
+    } else {
+      if (!SyncDirectory(directory_, open_.back())) return Error("fsync the directory before");
+      ++*steps_;
+    }
   }
   return absl::OkStatus();
+}
+
+absl::Status ArchiveWriter::AddToBatch(uint64_t file_bytes) {
+  ++batch_entries_;
+  batch_bytes_ += file_bytes;
+  const bool is_full = batch_entries_ >= kBatchEntriesMax || batch_bytes_ >= kBatchBytesMax;
+  return is_full ? SyncBatch() : absl::OkStatus();
+}
+
+absl::Status ArchiveWriter::SyncBatch() {
+  // `directory_` was opened before any entry existed, so syncfs reports the errors of all of them,
+  // even if another writer has seen these errors first.
+  if (syncfs(directory_) != 0) {
+    return absl::ErrnoToStatus(errno, "cannot sync the file system of a new directory");
+  }
+  batch_entries_ = 0;
+  batch_bytes_ = 0;
+  ++*steps_;
+  return absl::OkStatus();
+}
+
+bool ArchiveWriter::IsFileBatched() const {
+  return mode_ == SyncMode::kBatches && file_bytes_ < kSmallEntryBytes;
 }
 
 absl::Status ArchiveWriter::Error(absl::string_view action) const {

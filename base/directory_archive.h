@@ -3,6 +3,7 @@
 
 // Turns a directory into bytes, and back. docs/reference/wire_format.md has the format.
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -52,36 +53,64 @@ class ArchiveReader {
 // Creates the files and directories of an archive, which only the process's user can read. The
 // archive can come from anybody: nothing is created outside of the directory, or replaced.
 //
+// Each file and directory is synchronized with fsync, unless the archive has many small entries.
+// These are synchronized in batches with syncfs, if that is as safe as fsync. Archives with few
+// small entries avoid syncfs, because it also waits for the data of all other writers.
+//
 // Not thread-safe. All methods can block. Must not be used after an error.
 class ArchiveWriter {
  public:
   // `directory` is the descriptor of an empty directory, which must stay open during each call.
-  explicit ArchiveWriter(int directory) : directory_(directory) {}
+  // Nobody else may pass it to syncfs, which reports an error once for each open file. `*steps`
+  // rises with each entry that is created, and with each synchronization.
+  ArchiveWriter(int directory, std::atomic<uint64_t>* steps)
+      : directory_(directory), steps_(steps) {}
   ~ArchiveWriter();
   ArchiveWriter(const ArchiveWriter&) = delete;
   ArchiveWriter& operator=(const ArchiveWriter&) = delete;
 
   absl::Status Write(absl::string_view bytes);
-  // Fails unless the archive is complete. Everything below the directory is then on the disk.
+  // Fails unless the archive is complete. Everything below the directory is on the disk when the
+  // caller has then passed the directory to fsync, which also flushes the disk's cache.
   absl::Status Finish();
 
  private:
+  // How directories and small files are synchronized.
+  enum class SyncMode {
+    kFewEntries,  // With fsync, until there are many of them.
+    kBatches,     // With syncfs.
+    kNoSyncfs,    // With fsync, because syncfs could lose data or errors here.
+  };
+
   // Takes the first of `bytes` for the head of a record, and begins the record if that is complete.
   absl::Status TakeHead(absl::string_view* bytes);
+  // Counts a small entry, and leaves kFewEntries if there are many with those in `next_records`.
+  void CountSmallEntry(absl::string_view next_records);
   absl::Status BeginRecord(char kind, uint64_t size);
   absl::Status TakeFileBytes(absl::string_view* bytes);
   absl::Status EndFile();
   // Synchronizes and leaves the open directories that do not contain `name`.
   absl::Status LeaveDirectories(absl::string_view name);
+  // Adds a complete entry to the batch, and synchronizes the batch if it is full.
+  absl::Status AddToBatch(uint64_t file_bytes);
+  absl::Status SyncBatch();
+  bool IsFileBatched() const;
   absl::Status Error(absl::string_view action) const;
 
   const int directory_;
+  std::atomic<uint64_t>* const steps_;
   std::string head_;
   std::string name_;               // Of the current record.
   std::vector<std::string> open_;  // The directories above it, each with a final slash.
   int file_ = -1;
-  uint64_t left_ = 0;  // What is missing of `file_`.
+  uint64_t file_bytes_ = 0;  // The complete size of `file_`.
+  uint64_t left_ = 0;        // What is missing of `file_`.
   bool ended_ = false;
+
+  SyncMode mode_ = SyncMode::kFewEntries;
+  size_t small_entries_ = 0;  // Counted only in kFewEntries.
+  size_t batch_entries_ = 0;  // The entries that wait for syncfs.
+  uint64_t batch_bytes_ = 0;  // The size of the files that wait for syncfs.
 };
 
 // Writes all of `bytes`, and makes the kernel begin to store them, so that fsync has little left to

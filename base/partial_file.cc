@@ -72,7 +72,7 @@ absl::Status PartialFile::Create(const std::string& directory) {
     status = Lock();
     if (!absl::IsAborted(status)) break;
   }
-  if (status.ok() && kind_ == Kind::kDirectory) archive_.emplace(fd_);
+  if (status.ok() && kind_ == Kind::kDirectory) archive_.emplace(fd_, &steps_);
   return status;
 }
 
@@ -119,11 +119,13 @@ absl::StatusOr<std::string> PartialFile::Publish() {
   if (archive_ ? !SyncDirectory(fd_, ".") : TEMP_FAILURE_RETRY(fsync(fd_)) != 0) {
     return Fail("fsync");
   }
+  ++steps_;
   std::string path = path_.substr(0, path_.size() - kPartial.size());
   if (std::rename(path_.c_str(), path.c_str()) != 0) return Fail("rename");
   path_ = path;
   // Without this, the file could have its old name after a power failure.
   if (!SyncDirectory(AT_FDCWD, directory_)) return Fail("fsync the directory of");
+  ++steps_;
   path_.clear();
   Close();
   return path;

@@ -3,6 +3,8 @@
 
 // A new file or directory that gets its final name only when it is complete.
 
+#include <atomic>
+#include <cstdint>
 #include <optional>
 #include <string>
 
@@ -19,7 +21,7 @@ namespace hawser {
 // The writer holds a lock (flock) on its file. A file with the suffix and without a lock therefore
 // belongs to a writer that has died. The next writer in the directory removes such files.
 //
-// Not thread-safe. All methods can block.
+// Not thread-safe, except for steps_done. All other methods can block.
 class PartialFile {
  public:
   enum class Kind {
@@ -44,6 +46,10 @@ class PartialFile {
   // Synchronizes the file and its final name with the disk, closes it, and returns its path.
   absl::StatusOr<std::string> Publish();
 
+  // Returns a number that rises with each entry of a directory that is created, and with each
+  // synchronization.
+  uint64_t steps_done() const { return steps_.load(); }
+
  private:
   // Creates and opens `path_`. Returns -1 after an error.
   int Open() const;
@@ -56,6 +62,7 @@ class PartialFile {
   std::string directory_;
   std::string path_;  // Where the file is now. Empty if there is nothing to remove.
   int fd_ = -1;
+  std::atomic<uint64_t> steps_ = 0;
   std::optional<ArchiveWriter> archive_;  // Exists while a directory is open.
 };
 

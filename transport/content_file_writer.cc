@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <utility>
@@ -58,6 +59,8 @@ class ReceivedFile {
   void Store();
   // Ends the transfer because the executor has destroyed a call of Store.
   void OnStoreDropped() { End(absl::InternalError("the executor has dropped its work")); }
+  // Implements ContentWriter::StepsDone. Can be called on any thread, also during Store.
+  uint64_t StepsDone() const { return file_.steps_done(); }
 
  private:
   // Appends `bytes` to `received_`. Sets `status_` if there is no memory.
@@ -176,6 +179,7 @@ class FileWriter final : public ContentWriter {
   void Finish(Done done) override {
     if (file_->Add({}, /*end=*/true, std::move(done))) StartStoring();
   }
+  uint64_t StepsDone() const override { return file_->StepsDone(); }
 
  private:
   void StartStoring() {

@@ -5,6 +5,8 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include <atomic>
+#include <cstdint>
 #include <filesystem>
 #include <functional>
 #include <memory>
@@ -50,7 +52,8 @@ class DirectoryArchiveTest : public ::testing::Test {
     std::filesystem::remove_all(root_.Path("to"));
     std::filesystem::create_directory(root_.Path("to"));
     const int fd = open(root_.Path("to").c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    ArchiveWriter writer(fd);
+    std::atomic<uint64_t> steps = 0;
+    ArchiveWriter writer(fd, &steps);
     absl::Status status;
     for (size_t i = 0; status.ok() && i < bytes.size(); i += step) {
       status = writer.Write(bytes.substr(i, step));
@@ -85,6 +88,22 @@ TEST_F(DirectoryArchiveTest, FormatIsThatOfTheManual) {
                                                Record('f', "inner", std::string(5000, 'i')) +
                                                Record('e', ""));
   EXPECT_EQ(Archive("from/a/empty").value(), std::string("e\0\0\0\0\0\0\0\0\0\0", 11));
+}
+
+TEST_F(DirectoryArchiveTest, NamesAreSortedByComponentsOfUnsignedBytes) {
+  const std::string bytes = Record('d', "a") + Record('f', "a/z") + Record('f', "a\x01") +
+                            Record('f', "a.b") + Record('f', "a\xff") + Record('e', "");
+  ASSERT_TRUE(Extract(bytes).ok());
+  EXPECT_EQ(Archive("to").value(), bytes);
+}
+
+TEST_F(DirectoryArchiveTest, ErrorForADeepTreeNamesTheLimit) {
+  std::string name = "d";
+  std::string deepest;
+  for (int depth = 1; depth <= 64; ++depth, name += "/d") deepest += Record('d', name);
+  EXPECT_TRUE(Extract(deepest + Record('e', "")).ok());
+  const absl::Status status = Extract(deepest + Record('f', name) + Record('e', ""));
+  EXPECT_TRUE(absl::StrContains(status.message(), "depth limit of 64 levels")) << status;
 }
 
 TEST_F(DirectoryArchiveTest, EachChangeOfTheTreeIsAnError) {
