@@ -77,7 +77,7 @@ loss_renewals() {
 }
 
 # Case: snapshots and catch-up beside other traffic
-# Hawser keeps trying a smaller window.
+# Hawser keeps trying a smaller window, which shortens the queue for the other commits.
 loss_shared_snapshots() {
   draw hashicorp 188171
 }
@@ -127,7 +127,7 @@ loss_bbr() {
 }
 
 # Case: a very long queue that another flow fills
-# Hawser holds entries back to protect heartbeats.
+# Hawser keeps trying a smaller window to protect heartbeats, because the queue could be its own.
 loss_long_queue() {
   local path=flows=1,round_trip_ms=20,mbit=16,queue_ms=800
   compare libraft --draws=1 --fix "$CALM,$path,entry_bytes=16384,clients=200,per_s=70,seconds=30"

@@ -113,13 +113,20 @@ class LineRun {
     return sender_->Send(2, 0, message, {[](void*) {}, nullptr}) == SendResult::kAccepted;
   }
 
+  // Returns the commit index of the next append. Its growth matters only to a recovery.
+  uint64_t CommitIndex() const {
+    if (!line_.is_catch_up) return line_.has_snapshot ? index_ - proposed_ns_.size() : 0;
+    constexpr uint64_t kFarAhead = 1 << 30;
+    return line_.is_needed ? kFarAhead : index_ + 1;
+  }
+
   bool Propose() {
     const TestAppend append(index_);
     MessageView message = append.view();
     EntryView entry = message.entries[0];
     entry.data = absl::string_view(payload_).substr(0, line_.entry_bytes);
     message.entries = absl::MakeConstSpan(&entry, 1);
-    message.commit = line_.is_catch_up ? index_ + 1 : 0;
+    message.commit = CommitIndex();
     if (!Send(message)) return false;
     ++index_;
     proposed_ns_.push_back(now_ns());

@@ -42,6 +42,7 @@ struct LoadedLine {
   int64_t clients = 64;        // Each one sends an entry when its last one is confirmed.
   int64_t entry_every_ms = 0;  // If not 0, replaces the clients.
   bool is_catch_up = false;    // The entries are committed already.
+  bool is_needed = false;      // Commits have stopped until the catch-up is complete.
   bool has_snapshot = false;   // An endless one.
 
   // --- The run ---

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/base/attributes.h"
+#include "absl/base/optimization.h"
 #include "codec/bundle.h"
 #include "transport/peer/frame_sender.h"
 #include "transport/wire/frame_bodies.h"
@@ -45,7 +46,11 @@ bool FrameSender::TakesBundles() {
     groups_->Count(head.group, {1, head.payload_bytes});
     logs_->OnSent(head.group);
     bundled.OnRecord(head);
-    if (head.entries != 0 && head.type == MessageType::kApp) newest.record = head.record;
+    if (head.type != MessageType::kApp) return;
+    if (head.entries != 0) newest.record = head.record;
+    if (ABSL_PREDICT_FALSE(commits_->Wants(head.group, head.entries != 0, turn_->now_ns()))) {
+      WatchBundledCommit(head.bytes());
+    }
   });
   if (newest.record == nullptr) return;
   const absl::string_view records = RecordsOf(bundle.view);
@@ -56,6 +61,12 @@ bool FrameSender::TakesBundles() {
   append.index = newest.index + newest.entries;
   response_timer_->OnSent(append, bundle.accepted_ns);
   append_timer_->OnSent(stream_->current().link, sequence, bundle.accepted_ns);
+}
+
+ABSL_ATTRIBUTE_NOINLINE void FrameSender::WatchBundledCommit(absl::string_view record) {
+  BundleReader reader;
+  if (!reader.Read(record)) return;
+  commits_->OnAppend(reader.group(), reader.message().commit, turn_->now_ns());
 }
 
 ABSL_ATTRIBUTE_NOINLINE void FrameSender::CopySlot(Lane lane, const InFlightMessages& messages) {

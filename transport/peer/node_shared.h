@@ -22,6 +22,7 @@
 #include "transport/memory/message_pool.h"
 #include "transport/peer/bundle_handler.h"
 #include "transport/raft_handler.h"
+#include "transport/stream/commit_watch.h"
 #include "transport/stream/group_load.h"
 #include "transport/stream/loop_thread.h"
 #include "transport/stream/turn.h"
@@ -90,6 +91,7 @@ struct NodeShared : NodeParts {
   std::vector<Peer*> awaiting_leases;  // Peers with credit that Peer::ReleaseCredit must release.
   bool resigned = false;               // True after Transport::Resign.
   GroupLoad groups;
+  CommitWatch commits;
   int64_t eager_peers = 0;       // How many had PeerDialer::IsEager when timers last ran.
   int64_t followed_ns = kNever;  // See DialOrder::Look.
 };

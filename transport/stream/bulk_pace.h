@@ -13,7 +13,7 @@ namespace hawser {
 
 // Alternates runs of the bulk lane with pauses, whose rate of appends shows what a run costs.
 //
-// On the link, appends overtake snapshots. But they also share threads and disks, which no link
+// On the link, appends have their share. But they also share threads and disks, which no link
 // sees. The more a run costs, the shorter the next one is. Without appends there is no pause.
 // Each SendPolicy has one instance. Performs no I/O and reads no clock. Loop thread only.
 class BulkPace {
@@ -70,7 +70,10 @@ class BulkPace {
     }
     const bool competes = appends.messages > 0 && bulk_bytes >= kRunBytesMin;
     // A short run can have left no room for any append.
-    is_pause_ = !is_pause_ && (competes || run_ns_ < kFirstRunNs);
+    const bool needs_pause = competes || run_ns_ < kFirstRunNs;
+    // Appends that have had about their half of the link need no pause on top of that.
+    const bool had_share = 2 * appends.bytes > bulk_bytes;
+    is_pause_ = !is_pause_ && needs_pause && !had_share;
   }
 
   Tally before_;              // The appends until began_ns_.

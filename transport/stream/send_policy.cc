@@ -35,7 +35,7 @@ double Change(double before, double after) { return (after - before) / std::min(
 }  // namespace
 
 SendPolicy::Mode SendPolicy::mode() const {
-  if (probe_.commit_waits && tcp_.round_trip_ns != 0 &&
+  if (!probe_.yields && tcp_.round_trip_ns != 0 &&
       tcp_.round_trip_ns <= shortest_ns() + kNetworkQueueNsMax) {
     return Mode::kFollowsTcp;
   }
@@ -93,11 +93,10 @@ void SendPolicy::ExtendStreak(int64_t round_trip_ns, int64_t now_ns) {
   shortest_ns_ = std::max(shortest_ns_, std::exchange(streak_, {}).shortest_ns);
 }
 
-void SendPolicy::OnBacklog(uint32_t sequence, uint64_t acked_bytes, bool commit_waits,
-                           int64_t now_ns) {
+void SendPolicy::OnBacklog(uint32_t sequence, uint64_t acked_bytes, bool yields, int64_t now_ns) {
   // Only the last one of the frames that leave together shows the effect of a larger window.
   if (measures() && now_ns != probe_.sent_ns) return;
-  probe_ = {sequence, commit_waits, acked_bytes, now_ns, now_ns};
+  probe_ = {sequence, yields, acked_bytes, now_ns, now_ns};
 }
 
 ABSL_ATTRIBUTE_NOINLINE void SendPolicy::OnAck(uint32_t sequence, uint64_t acked_bytes,
@@ -117,8 +116,10 @@ ABSL_ATTRIBUTE_NOINLINE void SendPolicy::OnAck(uint32_t sequence, uint64_t acked
   size_t& window = limits_.window_bytes;
   // TCP's slow start doubles what it sends in each round trip.
   if (!has_seen_queue_ && queued_ns <= 0) window = std::max<size_t>(window, 3 * bytes);
-  // Steps of a quarter would need many long round trips to drain such a queue.
-  if (queued_ns > 2 * kNetworkQueueNsMax) {
+  // Steps of a quarter would need many long round trips to drain such a sudden queue. One that was
+  // there before can be another flow's, which no window drains.
+  const int64_t queued_before_ns = previous_.queued_ns / std::max(previous_.round_trips, 1);
+  if (queued_ns > std::max<int64_t>(queued_before_ns, 0) + 2 * kNetworkQueueNsMax) {
     window = std::clamp<size_t>(bytes, kWindowBytesMin, window);
   }
   if (static_cast<int32_t>(sequence - probe_.sequence) < 0) return;

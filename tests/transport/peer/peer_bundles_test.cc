@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "codec/bundle.h"
 #include "tests/support/fake_node.h"
+#include "tests/support/fake_tcp.h"
 #include "tests/support/raw_peer.h"
 #include "tests/support/test_messages.h"
 #include "transport/peer/bundle_handler.h"
@@ -113,6 +114,36 @@ TEST(PeerBundlesTest, StatusSaysThatGroupsWithoutSlotsAreMissing) {
   EXPECT_FALSE(is_incomplete());
   pair.SendSingles(10, TestAppend(2).view());
   EXPECT_TRUE(is_incomplete());
+}
+
+// Returns the mode of a stream that a snapshot fills, beside bundles of appends.
+std::string WindowModeBesideBundles(bool commits_go_on) {
+  GroupsPair pair;
+  pair.cluster.network.SetBandwidth(FakeAddress(1), FakeAddress(2), 2500000);
+  pair.cluster.network.SetBuffered(FakeAddress(1), FakeAddress(2), true);
+  pair.cluster.network.SetDelay(FakeAddress(1), FakeAddress(2), 5 * kMs);
+  pair.cluster.network.SetTcp(FakeAddress(1), FakeAddress(2), TcpShape());
+  pair.Connect();
+  const std::string data(100000, 's');
+  SnapshotView content;
+  content.data = data;
+  MessageView snapshot = TestMessage(MessageType::kSnap);
+  snapshot.snapshot = &content;
+  for (uint64_t index = 1; index <= 60; ++index) {
+    const TestAppend append(index);
+    MessageView message = append.view();
+    message.commit = commits_go_on ? index : 1;
+    pair.SendBundle(5, message);
+    pair.SendSingles(1, snapshot);
+    pair.cluster.RunFor(33);
+  }
+  pair.cluster.RunFor(100);  // Lets the last bundle leave, for which a commit waits.
+  return pair.status().window_mode;
+}
+
+TEST(PeerBundlesTest, SnapshotYieldsOnlyWhileBundledGroupsCommit) {
+  EXPECT_EQ(WindowModeBesideBundles(/*commits_go_on=*/true), "short_queue");
+  EXPECT_EQ(WindowModeBesideBundles(/*commits_go_on=*/false), "follows_tcp");
 }
 
 TEST(PeerBundlesTest, LedgerCountsRecords) {

@@ -38,6 +38,20 @@ class SendRulesTest : public ::testing::Test {
     return all;
   }
 
+  // Expects that endless appends and an endless snapshot get similar parts of the stream.
+  void ExpectEvenShares() {
+    line_.has_snapshot = true;
+    line_.warm_up_s = 1;
+    line_.seconds = 3;
+    for (const size_t entry_bytes : {1000, 16384, 100000}) {
+      line_.entry_bytes = entry_bytes;
+      line_.clients = static_cast<int64_t>(6000000 / entry_bytes);
+      const LineResult result = Measure(line_);
+      const double part = result.snapshot_share / (result.snapshot_share + result.entry_share);
+      EXPECT_NEAR(part, 0.5, 0.1) << entry_bytes;
+    }
+  }
+
   void CommitBesideSnapshot() {
     line_.has_snapshot = true;
     line_.entry_bytes = 1024;
@@ -90,6 +104,31 @@ TEST_F(SendRulesTest, EntriesForWhichACommitWaitsAreLeftToTcp) {
   EXPECT_GT(Across({30, 50, 70}).entry_share, 0.25);
 }
 
+TEST_F(SendRulesTest, CatchUpThatCommitsNeedIsLeftToTcp) {
+  line_.mbit = 50;
+  line_.tcp->other_flows = 2;
+  line_.tcp->queue_ns = 70 * kMs;
+  line_.is_catch_up = line_.is_needed = true;
+  EXPECT_GT(Across({30, 50, 70}).entry_share, 0.25);
+}
+
+TEST_F(SendRulesTest, SnapshotWithoutOtherCommitsIsLeftToTcp) {
+  line_.mbit = 50;
+  line_.tcp->other_flows = 2;
+  line_.tcp->queue_ns = 70 * kMs;
+  line_.has_snapshot = true;
+  line_.clients = 0;
+  EXPECT_GT(Across({30, 50, 70}).snapshot_share, 0.25);
+}
+
+TEST_F(SendRulesTest, CatchUpStopsYieldingWhenCommitsStop) {
+  line_.is_catch_up = true;
+  line_.warm_up_s = line_.seconds = 4;
+  EXPECT_EQ(Measure(line_).status.window_mode, "short_queue");
+  line_.change = [](LoadedLine* line) { line->is_needed = true; };
+  EXPECT_EQ(Measure(line_).status.window_mode, "follows_tcp");
+}
+
 TEST_F(SendRulesTest, VeryLongQueueIsNotLeftToTcp) {
   line_.mbit = 6;
   line_.tcp->queue_ns = 3000 * kMs;
@@ -104,6 +143,14 @@ TEST_F(SendRulesTest, VeryLongQueueIsCutBeforeThePathSlowsDown) {
   line_.seconds = 15;
   line_.change = [](LoadedLine* line) { line->mbit = 5; };
   EXPECT_LT(Measure(line_).silence_ms, 2 * kElectionMs);
+}
+
+TEST_F(SendRulesTest, VeryLongQueueOfOtherFlowsIsNotCutRepeatedly) {
+  line_.mbit = 16;
+  line_.tcp.reset();
+  line_.foreign.queue_ns = 800 * kMs;
+  line_.entry_bytes = 16384;
+  EXPECT_GT(Across({10, 20, 30}).entry_share, 0.4) << "the clients can use 0.63";
 }
 
 // --- When the window grows ---
@@ -180,6 +227,38 @@ TEST_F(SendRulesTest, EachLaneHasAPartOfTheWindow) {
   line_.tcp.reset();
   line_.has_snapshot = true;
   EXPECT_GT(Across({30, 60}).snapshot_share, 0.15);
+}
+
+TEST_F(SendRulesTest, LanesShareAFullSocket) { ExpectEvenShares(); }
+
+TEST_F(SendRulesTest, LanesShareASocketThatRunsDryBetweenTurns) {
+  line_.round_trip_ms = 2;
+  line_.sender_late_ms = 50;
+  ExpectEvenShares();
+}
+
+TEST_F(SendRulesTest, LanesShareTheWindowOfASlowReceiver) {
+  line_.mbit = 200;
+  line_.round_trip_ms = 1;
+  line_.handler_mbit = 20;
+  ExpectEvenShares();
+}
+
+TEST_F(SendRulesTest, LanesShareCredit) {
+  line_.mbit = 1000;
+  line_.tcp.reset();
+  line_.round_trip_ms = 100;
+  line_.receiver.receive_window_bytes = 1 << 20;
+  ExpectEvenShares();
+}
+
+TEST_F(SendRulesTest, LanesShareTheSendRingOfRdma) {
+  line_.link = LinkKind::kRdma;
+  line_.tcp.reset();
+  line_.mbit = 1000;
+  line_.round_trip_ms = 0;
+  line_.write_ms = 20;
+  ExpectEvenShares();
 }
 
 // This also needs measurements that last for several acknowledgements.

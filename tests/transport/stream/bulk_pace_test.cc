@@ -40,6 +40,10 @@ TEST(BulkPaceTest, AppendsKeepMostOfTheirRateAndSnapshotAQuarterOfTheTime) {
   EXPECT_GT(minute.appends, 420000u);
 }
 
+TEST(BulkPaceTest, SnapshotThatOnlyTakesItsHalfOfTheLinkNeverPauses) {
+  EXPECT_EQ(Simulate(100, 200).run_ms, 60000);
+}
+
 TEST(BulkPaceTest, RareBulkMessagesNeverWait) { EXPECT_EQ(Simulate(1, 10, 700).run_ms, 60000); }
 
 TEST(BulkPaceTest, SmallCallsOnAnAlmostIdleLinkNeverWait) {

@@ -16,7 +16,7 @@ class SendPolicyTest : public ::testing::Test {
   size_t window() const { return policy_.limits().window_bytes; }
   // Delivers `bytes` in a round trip of `ms`, with an acknowledgement in each millisecond.
   void RoundTrip(size_t bytes, int64_t ms) {
-    policy_.OnBacklog(++sequence_, acked_, /*commit_waits=*/true, now_ns_);
+    policy_.OnBacklog(++sequence_, acked_, /*yields=*/false, now_ns_);
     for (int64_t i = 1; i < ms; ++i) policy_.OnAck(sequence_ - 1, acked_, now_ns_ += kMs);
     policy_.OnAck(sequence_, acked_ += bytes, now_ns_ += kMs);
   }
@@ -106,18 +106,42 @@ TEST_F(SendPolicyTest, HandlerThatBecomesSlowDoesNotDoubleTheWindow) {
 
 TEST_F(SendPolicyTest, PauseOfAcknowledgementsIsNoQueue) {
   policy_.OnPong(kMs);
-  policy_.OnBacklog(1, 0, /*commit_waits=*/false, now_ns_);
+  policy_.OnBacklog(1, 0, /*yields=*/true, now_ns_);
   policy_.OnAck(1, window(), now_ns_ + 200 * kMs);
   EXPECT_GT(window(), SendLimits().window_bytes);
 }
 
 TEST_F(SendPolicyTest, OneLateAcknowledgementDoesNotHideAQueue) {
   policy_.OnPong(kMs);
-  policy_.OnBacklog(1, 0, /*commit_waits=*/false, now_ns_);
+  policy_.OnBacklog(1, 0, /*yields=*/true, now_ns_);
   policy_.OnAck(0, 0, now_ns_ += 4 * kMs);
   for (int i = 0; i < 4; ++i) policy_.OnAck(0, 0, now_ns_ += kMs);
   policy_.OnAck(1, window(), now_ns_ + kMs);
   EXPECT_EQ(window(), SendLimits().window_bytes);
+}
+
+TEST_F(SendPolicyTest, OnlyASuddenLongQueueCutsTheWindow) {
+  policy_.OnPong(20 * kMs);
+  for (const int64_t ms : {300, 550, 800, 800, 800}) RoundTrip(window(), ms);
+  EXPECT_GT(window(), SendLimits().window_bytes);
+  RoundTrip(window(), 1400);
+  EXPECT_LT(window(), 48 * 1024u);
+}
+
+TEST_F(SendPolicyTest, LaneThatHasSentLessGoesFirstButSavesNothingWhileIdle) {
+  const auto first = [this] { return policy_.LaneOrder()[1]; };
+  policy_.OnLaneSent(Lane::kAppend, 1000);
+  EXPECT_EQ(first(), Lane::kAppend);
+  policy_.OnLaneSent(Lane::kAppend, 50000);
+  EXPECT_EQ(first(), Lane::kBulk);
+  policy_.OnLaneIdle(Lane::kBulk);
+  EXPECT_EQ(first(), Lane::kAppend);
+  policy_.OnLaneSent(Lane::kBulk, 100000);
+  policy_.OnLaneSent(Lane::kAppend, 50000);
+  EXPECT_EQ(first(), Lane::kAppend);
+  policy_.OnLaneIdle(Lane::kAppend);
+  policy_.OnLaneSent(Lane::kAppend, 50000);
+  EXPECT_EQ(first(), Lane::kBulk);
 }
 
 TEST_F(SendPolicyTest, ChosenDelayIsNoQueue) {
