@@ -23,6 +23,14 @@ uint64_t HashOfEntries(const std::vector<DirectoryEntry>& entries) {
   return sum;
 }
 
+uint64_t BytesOfFiles(const std::vector<DirectoryEntry>& entries) {
+  uint64_t bytes = 0;
+  for (const DirectoryEntry& entry : entries) {
+    if (S_ISREG(entry.state.st_mode)) bytes += static_cast<uint64_t>(entry.state.st_size);
+  }
+  return bytes;
+}
+
 // A hard link changes only a file's st_ctim, and a restored file can have any st_mtim.
 bool IsChangedAfter(absl::Time time, const struct stat& state) {
   return absl::TimeFromTimespec(state.st_ctim) > time &&
@@ -40,6 +48,7 @@ DirectoryStamp::DirectoryStamp(std::string path) : path_(std::move(path)) {
   }
   hash_ = HashOfEntries(*entries);
   is_large_ = entries->size() > kEntriesAtOnce;
+  if (!is_large_) file_bytes_ = BytesOfFiles(*entries);
   // The names show each change of a small tree's directories.
   const auto is_just_written = [](const DirectoryEntry& entry) {
     return S_ISREG(entry.state.st_mode) && IsJustWritten(entry.state);

@@ -7,6 +7,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -37,6 +38,8 @@ class DirectoryStamp {
 
   const std::string& path() const { return path_; }
   bool is_large() const { return is_large_; }
+  // Returns the size of all files, unless the tree is large.
+  std::optional<uint64_t> file_bytes() const { return file_bytes_; }
 
   // Looks at all entries of a large tree, unless that has happened. Call it soon: until then, a
   // write goes unnoticed if its program puts an earlier time on the file.
@@ -59,6 +62,7 @@ class DirectoryStamp {
   const std::string path_;
   struct stat root_ = {};
   bool is_large_ = false;
+  std::optional<uint64_t> file_bytes_;
   absl::Time time_;  // Is set if the tree is large.
   absl::once_flag completed_;
   absl::StatusOr<uint64_t> hash_;  // Of the names, inodes, sizes and times of all entries.

@@ -1,6 +1,8 @@
 // The reader of directories.
 
+#include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -19,7 +21,8 @@ namespace {
 class DirectoryReader final : public ContentReader {
  public:
   DirectoryReader(std::shared_ptr<DirectoryStamp> stamp, CallExecutor executor)
-      : archive_(std::make_unique<ArchiveReader>(std::move(stamp))),
+      : bytes_(stamp->file_bytes()),
+        archive_(std::make_unique<ArchiveReader>(std::move(stamp))),
         executor_(executor ? std::move(executor) : CallExecutor(DetachedThread())) {}
   // Closes the file on the executor, because that can take as long as reading.
   ~DirectoryReader() override {
@@ -38,6 +41,8 @@ class DirectoryReader final : public ContentReader {
         }));
   }
 
+  ContentSize ExpectedSize() const override { return {bytes_}; }
+
  private:
   absl::StatusOr<ContentSegment> ReadSegment(ContentShare share) {
     SegmentBuffer* const buffer = buffers_.Take(share);
@@ -48,6 +53,7 @@ class DirectoryReader final : public ContentReader {
     return ContentSegment{{buffer->bytes(), *count}, buffer->Use(), archive_->total_bytes()};
   }
 
+  const std::optional<uint64_t> bytes_;
   std::unique_ptr<ArchiveReader> archive_;
   const CallExecutor executor_;
   SegmentBuffers buffers_;

@@ -75,6 +75,11 @@ class InputReader final : public ContentReader {
     EnqueueRead(std::move(done));
   }
 
+  ContentSize ExpectedSize() const override {
+    if (bytes_.has_value() || !S_ISREG(named_.st_mode)) return {bytes_};
+    return {static_cast<uint64_t>(named_.st_size)};
+  }
+
   void OnTransferEnded() override {
     ended_ = true;
     if (const int event = ended_event_; event >= 0) eventfd_write(event, 1);

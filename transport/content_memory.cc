@@ -43,6 +43,8 @@ class MemoryReader final : public ContentReader {
     std::move(done)(segment);
   }
 
+  ContentSize ExpectedSize() const override { return {total_, total_}; }
+
  private:
   using SharedMemory = std::shared_ptr<void>;
 

@@ -29,6 +29,8 @@ class PrefixedReader final : public ContentReader {
     std::move(done)(SegmentOf(std::exchange(prefix_, "")));
   }
   void OnTransferEnded() override { rest_->OnTransferEnded(); }
+  // Only snapshots need a size, and they have no prefix.
+  ContentSize ExpectedSize() const override { return rest_->ExpectedSize(); }
 
  private:
   std::string prefix_;

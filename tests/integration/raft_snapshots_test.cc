@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "adapters/raft_network/raft_groups.h"
 #include "tests/integration/groups_recorder.h"
 #include "tests/support/test_directory.h"
@@ -98,6 +99,51 @@ TEST_F(RaftSnapshotsTest, DirectoryArrivesWithItsMessageAndSucceedsAfterItsInsta
   EXPECT_TRUE(
       Await([&] { return leader_.results == std::vector<bool>{true} && owner_.expired(); }));
   EXPECT_EQ(std::filesystem::remove_all(target_.Path(path_)), 4);
+}
+
+TEST_F(RaftSnapshotsTest, RefusedSnapshotSendsNoFileAndItsLeaderHearsWhy) {
+  std::vector<std::pair<std::string, uint64_t>> offers;
+  absl::Status answer = absl::UnavailableError("it overlaps a shard");
+  receiver_.accept_snapshot = [&](const PlainMessage& snap, uint64_t bytes) {
+    offers.emplace_back(absl::StrCat(snap.snapshot.metadata.index, ",", snap.snapshot.data.size()),
+                        bytes);
+    return answer;
+  };
+  std::vector<std::string> reasons;
+  sender_.report_snapshot_error = [&](uint64_t replica, const std::string& reason) {
+    reasons.push_back(absl::StrCat(replica, ",", leader_.results.size(), ",", reason));
+  };
+  Begin();
+  ExpectFailureThatLeavesNothing();
+  EXPECT_EQ(reasons, std::vector<std::string>{
+                         "2,0,the application refuses the snapshot: it overlaps a shard"});
+  ASSERT_EQ(offers.size(), 1u);
+  EXPECT_EQ(offers[0], std::pair(std::string("8,0"), uint64_t{3 + table_.size() + 5}));
+  EXPECT_LT(a_->network.transport()->Describe().peers.at(0).frame_bytes_sent, 100000u);
+  answer = absl::OkStatus();
+  a_->network.Send(kShard, snapshot_);
+  EXPECT_TRUE(AwaitFiles());
+}
+
+TEST_F(RaftSnapshotsTest, ThreadThatHangsBlocksNoSnapshotOfAnotherAndGetsItsOwnLater) {
+  constexpr GroupId kHungGroups = 200;
+  a_ = std::make_unique<GroupsNode>(OptionsOf(1));
+  b_ = std::make_unique<GroupsNode>(OptionsOf(2), Groups::Settings{/*threads=*/2});
+  for (GroupId group = 0; group <= kHungGroups; ++group) {
+    ASSERT_TRUE(a_->network.AddGroup(group, 0, leader_.Callbacks()).ok());
+    ASSERT_TRUE(b_->network.AddGroup(group, group < kHungGroups, follower_.Callbacks()).ok());
+  }
+  a_->ConnectTo(b_.get());
+  snapshot_.snapshot = {{1, 2, 3}, {{{1, 2}, {3}}, 8, 9}};
+  for (GroupId group = 0; group <= kHungGroups; ++group) a_->network.Send(group, snapshot_);
+  ASSERT_TRUE(WaitUntil([&] {
+    a_->network.Deliver(0);
+    b_->network.Deliver(0);
+    return !leader_.results.empty();
+  }));
+  EXPECT_EQ(follower_.messages.size(), 1u);
+  ASSERT_TRUE(Await([&] { return leader_.results.size() > kHungGroups; }));
+  EXPECT_EQ(leader_.results, std::vector<bool>(kHungGroups + 1, true));
 }
 
 TEST_F(RaftSnapshotsTest, FileThatTheRaftIgnoresIsRemoved) {

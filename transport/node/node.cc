@@ -45,7 +45,12 @@ Node::Node(const Options& options, const NodeParts& parts)
           core_.turn(), parts.handler, &endpoints_, &loop_,
           [this](NodeId node, absl::string_view name, absl::string_view request, Hold hold,
                  CallDone done) { CallInBulk(node, name, request, hold, std::move(done)); },
-          [this](NodeId node) { return core_.ShortestRoundTripNs(node); }, parts.incarnation) {}
+          [this](NodeId node) { return core_.ShortestRoundTripNs(node); },
+          [this](NodeId node) {
+            const AdmissionControl* const admission = directory_.Find(node);
+            return admission != nullptr && admission->state() == AdmissionControl::State::kOpen;
+          },
+          parts.incarnation) {}
 
 Node::~Node() { Stop(0); }
 

@@ -120,6 +120,8 @@ class Node final {
   // node, also accepts bundles, and lets groups take turns in the queue of appends. Announces
   // `unconfirmed_bytes_max` in each HELLO. Must be called before Start.
   void ServeGroups(BundleHandler* bundles, uint64_t unconfirmed_bytes_max);
+  // Lets `gate`, which must outlive the node, admit snapshots. Must be called before Start.
+  void SetSnapshotGate(SnapshotGate* gate) { transfers_.SetGate(gate); }
   // Closes the links to `node`, whose bundle has had a malformed record.
   void ReportMalformedRecord(NodeId node);
   // Returns null if `node` has never been a peer.

@@ -74,6 +74,19 @@ std::optional<bool> MemberTable::Contains(GroupId group, NodeId node) const {
   return absl::c_binary_search(list.voters, node) || absl::c_binary_search(list.others, node);
 }
 
+bool MemberTable::QuorumNeeds(GroupId group, NodeId node,
+                              absl::FunctionRef<bool(NodeId)> is_ready) const {
+  const auto found = groups_.find(group);
+  if (found == groups_.end()) return false;
+  const auto needs = [&](const std::vector<NodeId>& voters) {
+    if (!absl::c_binary_search(voters, node)) return false;
+    const auto ready = absl::c_count_if(
+        voters, [&](NodeId each) { return each != node && (each == self_ || is_ready(each)); });
+    return static_cast<size_t>(ready) <= voters.size() / 2;
+  };
+  return needs(found->second->first.voters) || needs(found->second->first.outgoing);
+}
+
 bool MemberTable::NeedsStream(NodeId node) const {
   const auto found = nodes_.find(node);
   return found != nodes_.end() && found->second.with_stream > 0;

@@ -13,6 +13,7 @@
 
 #include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
+#include "absl/functional/function_ref.h"
 #include "absl/types/span.h"
 #include "transport/election.h"
 #include "transport/status.h"
@@ -48,6 +49,9 @@ class MemberTable {
   }
   // Returns whether `node` is a member of `group`, or nothing if its members were never set.
   std::optional<bool> Contains(GroupId group, NodeId node) const;
+  // Returns true if `node` votes in `group`, and the other voters that are ready are no majority.
+  // This node is always ready.
+  bool QuorumNeeds(GroupId group, NodeId node, absl::FunctionRef<bool(NodeId)> is_ready) const;
   // Returns true if `node` and this node are members of one group, and one of them votes in it.
   bool NeedsStream(NodeId node) const;
 

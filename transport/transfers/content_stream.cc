@@ -34,7 +34,7 @@ struct ContentSource::Segment {
 ContentSource::ContentSource(std::unique_ptr<ContentReader> reader,
                              std::shared_ptr<LoopRelay> relay, ContentLimits* limits,
                              TransferSubject subject, std::function<void()> on_change)
-    : reader_(std::move(reader)),
+    : reader_(std::make_shared<std::unique_ptr<ContentReader>>(std::move(reader))),
       relay_(std::move(relay)),
       limits_(limits),
       user_(&limits->unfinished(), std::move(subject)),
@@ -44,7 +44,7 @@ ContentSource::ContentSource(std::unique_ptr<ContentReader> reader,
 
 ContentSource::~ContentSource() {
   relay_->NoteCallback();
-  if (reading_) reader_->OnTransferEnded();
+  if (reading_) (*reader_)->OnTransferEnded();
   limits_->RemoveSource();
   for (Segment* segment : segments_) Segment::Unref(segment);
 }
@@ -76,7 +76,7 @@ void ContentSource::ReadUpTo(uint64_t offset) {
     reading_ = true;
     const ContentShare::Scope share(limits_->share(), user_.token());
     relay_->NoteCallback();
-    reader_->Read(MakeDone());
+    (*reader_)->Read(MakeDone());
   }
   inside_ = false;
 }

@@ -204,6 +204,9 @@ class ContentSource : public std::enable_shared_from_this<ContentSource> {
   // Records that the receiver has finished content of `bytes` bytes. Longer content differs.
   void LimitTo(uint64_t bytes) { bytes_max_ = bytes; }
 
+  // Returns the reader. The source must not be used afterwards. REQUIRES: nothing was read.
+  std::unique_ptr<ContentReader> TakeReader() { return std::move(*reader_); }
+
   const absl::Status& status() const { return status_; }
   bool skipping() const { return sent_ < skip_end_; }
   // Returns true if Next must be called again soon, because it has skipped much at once.
@@ -230,7 +233,7 @@ class ContentSource : public std::enable_shared_from_this<ContentSource> {
   // Handles the result of a Read: an error, or a segment.
   void OnRead(const absl::Status& status, Segment* segment);
 
-  const std::shared_ptr<ContentReader> reader_;
+  const std::shared_ptr<std::unique_ptr<ContentReader>> reader_;
   const std::shared_ptr<LoopRelay> relay_;
   ContentLimits* const limits_;
   const UnfinishedIo::User user_;
@@ -295,6 +298,7 @@ class ContentSink : public std::enable_shared_from_this<ContentSink> {
   // Passes `reason` to all callbacks that wait. The sink must not be used afterwards.
   void Abort(absl::Status reason);
 
+  uint64_t steps_done() const { return writer_->StepsDone(); }
   uint64_t received() const { return received_; }
   // Returns the MAC of the received bytes, or nullptr.
   const ContentMac* mac() const { return mac_.get(); }

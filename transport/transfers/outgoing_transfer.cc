@@ -9,6 +9,7 @@
 #include "absl/strings/str_split.h"
 #include "transport/calls/endpoints.h"
 #include "transport/send_result.h"
+#include "transport/transfers/snapshot_budget.h"
 
 namespace hawser {
 namespace {
@@ -40,6 +41,11 @@ bool Replaces(const NewTransfer& later, const NewTransfer& earlier) {
          later.replica == earlier.replica && later.term >= earlier.term;
 }
 
+TransferRank RankOf(const NewTransfer& transfer) {
+  const uint64_t bytes = transfer.header.bytes();
+  return {!transfer.header.needed(), IsSmallSnapshot(bytes) ? bytes : UINT64_MAX, transfer.call};
+}
+
 bool IsRefusedForNow(const CallResult& result) {
   return result.status == CallStatus::kNotSent &&
          (absl::EndsWith(result.text, kCallsWait) || result.refusal == SendResult::kQueueBytes);
@@ -63,12 +69,11 @@ bool ParseTransferName(absl::string_view text, TransferName* name) {
 OutgoingTransfer::OutgoingTransfer(uint64_t id, NewTransfer transfer, Turn* turn,
                                    const std::shared_ptr<LoopRelay>& relay, ContentLimits* limits,
                                    std::function<void()> on_change)
-    : since_ns(turn->now_ns()),
-      id_(id),
+    : id_(id),
       transfer_(std::move(transfer)),
       transitions_(turn->transitions()),
       on_change_(std::move(on_change)),
-      moved_ns_(since_ns),
+      moved_ns_(turn->now_ns()),
       accepted_(transfer_.content.sent == nullptr) {
   CallContent& content = transfer_.content;
   const TransferSubject subject = SubjectOf(node(), header());
@@ -84,6 +89,24 @@ OutgoingTransfer::OutgoingTransfer(uint64_t id, NewTransfer transfer, Turn* turn
   if (stall_ms < kSilentNsMax / kMs) {
     transfer_.header.set_stall_ms(static_cast<uint32_t>(std::max(stall_ms, kStallMsMin)));
   }
+}
+
+NewTransfer OutgoingTransfer::TakeBack() {
+  if (source_ != nullptr) transfer_.content.sent = source_->TakeReader();
+  return std::move(transfer_);
+}
+
+bool OutgoingTransfer::OnLimited(int64_t now_ns) {
+  const bool waits = state_ == TransferState::kMoving && !accepted_ && !source_->all_sent() &&
+                     bytes_unaccepted() == 0;
+  if (waits) moved_ns_ = now_ns;
+  return waits;
+}
+
+// The response can restart either timeout, so it must come before both.
+int64_t OutgoingTransfer::AliveNs() const {
+  const int64_t finish_ns = absl::ToInt64Nanoseconds(transfer_.timeouts.finish);
+  return std::min(SilentNs(header()), std::max(finish_ns, kStallMsMin * kMs)) / 6;
 }
 
 bool OutgoingTransfer::finishing() const {
@@ -237,6 +260,8 @@ void OutgoingTransfer::OnResult(const TransferName& name, CallResult result, int
   const bool no_room = name.verb == TransferVerb::kHeader &&
                        result.status == CallStatus::kServerError &&
                        result.text == kTooManyTransfers;
+  found_no_place_ = no_room && header().waits() && !header().resumes();
+  if (found_no_place_) return;
   if ((no_room || IsRefusedForNow(result)) && now_ns < moved_ns_ + kNoRoomNsMax) {
     retry_ns_ = now_ns + kNoRoomRetryNs;
     return Reopen();
@@ -261,8 +286,7 @@ void OutgoingTransfer::OnResult(const TransferName& name, CallResult result, int
     case TransferVerb::kResult:
       return OnTrailer(result.response);
     case TransferVerb::kAlive:
-      attempt_.life_shown = false;
-      return;
+      return OnAlive(result.response, now_ns);
     case TransferVerb::kReset:
       return;
   }
@@ -303,6 +327,12 @@ void OutgoingTransfer::OnData(uint64_t end, absl::string_view response) {
   }
   --attempt_.data_calls;
   source_->Accept(end);
+}
+
+void OutgoingTransfer::OnAlive(absl::string_view response, int64_t now_ns) {
+  attempt_.life_shown = false;
+  transport::v1::TransferProgress progress;
+  if (ParseResponse(response, &progress) && progress.advances()) advanced_ns_ = moved_ns_ = now_ns;
 }
 
 void OutgoingTransfer::OnRead(CallResult result) {

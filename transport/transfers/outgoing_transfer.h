@@ -9,6 +9,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <tuple>
 #include <utility>
 
 #include "absl/strings/string_view.h"
@@ -44,7 +45,8 @@ struct TransferName {
 // do not fit the state of the transfer. The caller then makes a new "header" call.
 inline constexpr absl::string_view kOtherAttempt = "another attempt is expected";
 // The text of the error (CallStatus::kServerError) with which the receiver responds to a "header"
-// call if it has kTransfersMax transfers of the caller. The caller repeats the call later.
+// call if it has kTransfersMax transfers of the caller, or no place for a snapshot. The caller
+// repeats the call later.
 inline constexpr absl::string_view kTooManyTransfers = "too many transfers";
 
 // Returns true if a call was refused for a reason that passes while its node stays connected.
@@ -91,7 +93,21 @@ struct NewTransfer {
   // The fields `to` and `term` of a snapshot's message.
   uint64_t replica = 0;
   uint64_t term = 0;
+  int64_t since_ns = 0;  // When the TransferTable has got it.
 };
+
+// Orders the transfers to a node: first the snapshots that a quorum needs, then the small ones, and
+// otherwise by their calls.
+struct TransferRank {
+  bool operator<(const TransferRank& other) const {
+    return std::tie(can_wait, bytes, call) < std::tie(other.can_wait, other.bytes, other.call);
+  }
+
+  bool can_wait = false;
+  uint64_t bytes = 0;  // Is the same for all that are not small.
+  CallId call = 0;
+};
+TransferRank RankOf(const NewTransfer& transfer);
 
 // Returns true if both are snapshots, and their receiver would give up `earlier` for `later`.
 bool Replaces(const NewTransfer& later, const NewTransfer& earlier);
@@ -137,6 +153,15 @@ class OutgoingTransfer {
   void OnResult(const TransferName& name, CallResult result, int64_t now_ns);
   // Returns the time before which Next must not be called, because one of the nodes has no room.
   int64_t retry_ns() const { return retry_ns_; }
+  // Returns true if the receiver has no place for this snapshot. TakeBack must follow.
+  bool found_no_place() const { return found_no_place_; }
+  // Returns what the constructor has got. This object must not be used afterwards.
+  NewTransfer TakeBack();
+  // Records that a rate limit allows no content now. Returns true if the transfer waits for
+  // nothing else, which is no stall.
+  bool OnLimited(int64_t now_ns);
+  // Returns after how long without another call an "alive" call is due.
+  int64_t AliveNs() const;
   // Makes Next return a call that has no effect, unless there is one already.
   void ShowLife() { life_due_ = !attempt_.life_shown; }
   // Records the progress since the last call. Returns when the transfer exceeds its deadline or one
@@ -158,6 +183,10 @@ class OutgoingTransfer {
 
   bool IsReplacedBy(const NewTransfer& later) const { return Replaces(later, transfer_); }
   NodeId node() const { return transfer_.node; }
+  TransferRank rank() const { return RankOf(transfer_); }
+  int64_t since_ns() const { return transfer_.since_ns; }
+  // Returns when the receiver has last responded to "alive" that the transfer advances.
+  int64_t advanced_ns() const { return advanced_ns_; }
   const transport::v1::TransferHeader& header() const { return transfer_.header; }
   // Return how many bytes the receiver has accepted, how many there are in total (0 if unknown),
   // and how many this node has received.
@@ -170,7 +199,6 @@ class OutgoingTransfer {
   uint64_t bytes_received() const { return sink_ == nullptr ? 0 : sink_->received(); }
 
   // Used by the TransferTable.
-  const int64_t since_ns;
   int64_t called_ns = 0;   // When the last call was made.
   bool busy = false;       // TransferTable::Advance is running.
   bool cancelled = false;  // The application has called Cancel.
@@ -202,6 +230,7 @@ class OutgoingTransfer {
   void OnHeader(absl::string_view response);
   // Handles the response to a "data" call whose bytes end at `end`.
   void OnData(uint64_t end, absl::string_view response);
+  void OnAlive(absl::string_view response, int64_t now_ns);
   void OnRead(CallResult result);
   void OnTrailer(absl::string_view response);
 
@@ -217,8 +246,10 @@ class OutgoingTransfer {
   uint32_t data_bytes_max_ = kTransferBytesMax;  // The largest "data" call.
   Attempt attempt_;
   int64_t retry_ns_ = 0;
-  uint64_t moved_ = 0;          // The bytes that both nodes had taken at moved_ns_.
-  int64_t moved_ns_;            // The time of the last progress.
+  uint64_t moved_ = 0;  // The bytes that both nodes had taken at moved_ns_.
+  int64_t moved_ns_;    // The time of the last progress.
+  int64_t advanced_ns_ = 0;
+  bool found_no_place_ = false;
   bool was_finishing_ = false;  // What finishing() was at moved_ns_.
   bool life_due_ = false;       // The next call must be "alive".
   bool accepted_;               // The receiver has accepted all content of this node.

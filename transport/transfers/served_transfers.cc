@@ -6,7 +6,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/log.h"
-#include "codec/raftpb_wire.h"
 #include "transport/transfers/transfer_table.h"
 
 namespace hawser {
@@ -35,20 +34,17 @@ CallStatus StatusOf(const absl::Status& error) {
   return absl::IsInvalidArgument(error) ? CallStatus::kRequestError : CallStatus::kServerError;
 }
 
-void FailWith(const absl::Status& error, CallResponder responder) {
-  std::move(responder).Fail(StatusOf(error), error.message());
-}
-
-// Returns the message as bytes, without the fields that depend on the sender.
-std::string StateOf(MessageView message) {
-  message.from = 0;
-  message.term = 0;
-  std::string state(RaftpbSize(message), '\0');
-  WriteRaftpb(message, &state[0]);
-  return state;
+std::string AliveResponse(bool advances) {
+  transport::v1::TransferProgress progress;
+  progress.set_advances(advances);
+  return progress.SerializeAsString();
 }
 
 }  // namespace
+
+void FailHeader(const absl::Status& error, CallResponder responder) {
+  std::move(responder).Fail(StatusOf(error), error.message());
+}
 
 void ServedTransfer::OnHeader(uint32_t attempt, const transport::v1::TransferHeader& header,
                               CallResponder responder) {
@@ -79,11 +75,12 @@ void ServedTransfer::OnHeader(uint32_t attempt, const transport::v1::TransferHea
 }
 
 void ServedTransfer::OnCall(const TransferName& name, absl::string_view request, Lease lease,
-                            CallResponder responder) {
+                            uint64_t installed, CallResponder responder) {
   if (replaced()) return std::move(responder).Fail(CallStatus::kServerError, replaced_);
+  const bool advances = TakeAdvance(installed);
   if (name.verb == TransferVerb::kAlive) {
     if (name.attempt != attempt_) return RefuseAttempt(std::move(responder));
-    return std::move(responder).Reply("");
+    return std::move(responder).Reply(AliveResponse(advances));
   }
   const bool sends = name.verb == TransferVerb::kData || name.verb == TransferVerb::kTrailer;
   if (sends ? parts_.sink == nullptr : parts_.source == nullptr) {
@@ -106,6 +103,13 @@ void ServedTransfer::OnCall(const TransferName& name, absl::string_view request,
     default:
       return OnResultRequest(std::move(responder));
   }
+}
+
+bool ServedTransfer::TakeAdvance(uint64_t installed) {
+  const uint64_t steps = parts_.sink == nullptr ? 0 : parts_.sink->steps_done();
+  const bool has_worked = std::exchange(steps_, steps) != steps;
+  const bool has_moved_up = std::exchange(installed_, installed) != installed && is_installing();
+  return std::exchange(was_limited_, false) || has_worked || has_moved_up;
 }
 
 void ServedTransfer::AnnounceWindow(transport::v1::TransferProgress* progress) {
@@ -143,8 +147,15 @@ void ServedTransfer::Replace(const std::string& reason, bool keep_content) {
       absl::StrCat("the snapshot of group ", parts_.snapshot.group, " from node ", parts_.caller,
                    " ends after ", bytes_received(), " bytes: ", reason));
   replaced_ = reason;
+  parts_.snapshot.place = nullptr;
   const std::shared_ptr<ContentSink> sink = std::move(parts_.sink);
   if (!keep_content) sink->Abort(absl::CancelledError(reason));
+}
+
+bool ServedTransfer::IsAbandoned(int64_t now_ns) const {
+  // Its sender would have made two "alive" calls in this time.
+  const bool is_silent = now_ns - called_ns > kSilentNsMax * 5 / 12;
+  return parts_.snapshot.place != nullptr && !busy && !is_installing() && (orphaned_ || is_silent);
 }
 
 bool ServedTransfer::IsContinuedBy(const Snapshot& snapshot) const {
@@ -154,6 +165,7 @@ bool ServedTransfer::IsContinuedBy(const Snapshot& snapshot) const {
 
 int64_t ServedTransfer::SendNext(bool may_send) {
   if (reads_.empty()) return -1;
+  was_limited_ = was_limited_ || !may_send;
   if (may_send) parts_.source->ReadOnDemand();
   Hold hold;
   const absl::string_view bytes =
@@ -181,22 +193,40 @@ void TransferTable::Serve(const Caller& caller, absl::string_view call, absl::st
     return OnHeader(caller, name, request, std::move(responder));
   }
   const ServedKey key(caller.node, name.id);
+  const auto found = served_.find(key);
+  if (found == served_.end()) return ServeUnopened(key, name, std::move(responder));
+  ServedTransfer* const transfer = found->second.get();
+  const ServedTransfer::Parts& parts = transfer->parts();
+  uint64_t* const installed =
+      parts.snapshot.place == nullptr ? nullptr : &installed_[parts.snapshot.queue];
   if (name.verb == TransferVerb::kReset) {
-    opening_.erase(key);
+    if (installed != nullptr && parts.sink->finishing() && !transfer->is_installing()) ++*installed;
     Forget(key);
     return std::move(responder).Reply("");
   }
-  const auto found = served_.find(key);
-  if (found == served_.end()) return RefuseAttempt(std::move(responder));
-  ServedTransfer* const transfer = found->second.get();
   transfer->called_ns = turn_->now_ns();
   if (turn_->HasBug(PlantedBug::kTransferOffsetIgnored) && name.verb == TransferVerb::kData) {
     name.offset = transfer->bytes_received();
   }
   transfer->busy = true;
-  transfer->OnCall(name, request, std::move(lease), std::move(responder));
+  transfer->OnCall(name, request, std::move(lease), installed == nullptr ? 0 : *installed,
+                   std::move(responder));
   transfer->busy = false;
   AdvanceServed(key);
+}
+
+void TransferTable::ServeUnopened(const ServedKey& key, const TransferName& name,
+                                  CallResponder responder) {
+  if (name.verb == TransferVerb::kReset) {
+    opening_.erase(key);
+    return std::move(responder).Reply("");
+  }
+  // A snapshot that waits for the thread of its group has no running clock.
+  const auto found = opening_.find(key);
+  const bool waits = name.verb == TransferVerb::kAlive && found != opening_.end() &&
+                     found->second.attempt == name.attempt &&
+                     found->second.snapshot.place != nullptr;
+  waits ? std::move(responder).Reply(AliveResponse(true)) : RefuseAttempt(std::move(responder));
 }
 
 void TransferTable::OnHeader(const Caller& caller, const TransferName& name,
@@ -216,34 +246,20 @@ void TransferTable::OnHeader(const Caller& caller, const TransferName& name,
   HeaderCall call = {caller, name.attempt, std::move(header), std::move(responder)};
   if (found != served_.end()) return PassHeader(found->second.get(), std::move(call));
   if (auto earlier = opening_.extract(key)) {
+    call.snapshot = std::move(earlier.mapped().snapshot);
     opening_.emplace(key, std::move(call));
     return RefuseAttempt(std::move(earlier.mapped().responder));
   }
   if (!MakeRoom(caller.node)) {
-    return FailWith(absl::ResourceExhaustedError(kTooManyTransfers), std::move(call.responder));
+    return FailHeader(absl::ResourceExhaustedError(kTooManyTransfers), std::move(call.responder));
   }
   if (call.header.snapshot().empty()) return OpenCall(key, std::move(call));
-  ServedTransfer::Parts parts;
-  parts.name = "snapshot";
-  absl::StatusOr<std::shared_ptr<ContentSink>> sink =
-      OpenSnapshot(caller, call.header, &parts.snapshot);
-  if (!sink.ok()) {
-    ++refused_;
-    if (refusal_log_.ShouldLog(sink.status().message())) {
-      Log(LogLevel::kWarning,
-          absl::StrCat("refused a snapshot of group ", call.header.group(), " from node ",
-                       caller.node, ": ", sink.status().message(), " (refused so far: ", refused_,
-                       ")"));
-    }
-    return FailWith(sink.status(), std::move(call.responder));
-  }
-  parts.sink = *std::move(sink);
-  AddServed(key, std::move(parts), std::move(call));
+  OfferSnapshot(key, std::move(call));
 }
 
 void TransferTable::OpenCall(const ServedKey& key, HeaderCall call) {
   const absl::Status admitted = limits_.unfinished().Admit(SubjectOf(key.first, call.header));
-  if (!admitted.ok()) return FailWith(admitted, std::move(call.responder));
+  if (!admitted.ok()) return FailHeader(admitted, std::move(call.responder));
   const HeaderCall& waiting = opening_.emplace(key, std::move(call)).first->second;
   // The relay runs nothing after this table has gone.
   auto opened = [this, key, relay = relay_](absl::StatusOr<CallContent> content) {
@@ -258,7 +274,7 @@ void TransferTable::OnOpened(const ServedKey& key, absl::StatusOr<CallContent> c
   auto waiting = opening_.extract(key);
   if (waiting.empty()) return;
   HeaderCall& call = waiting.mapped();
-  if (!content.ok()) return FailWith(content.status(), std::move(call.responder));
+  if (!content.ok()) return FailHeader(content.status(), std::move(call.responder));
   ServedTransfer::Parts parts;
   parts.name = call.header.endpoint();
   // Another leader can continue a snapshot, so only that is kept for the longest time.
@@ -278,8 +294,8 @@ void TransferTable::OnOpened(const ServedKey& key, absl::StatusOr<CallContent> c
 void TransferTable::AddServed(const ServedKey& key, ServedTransfer::Parts parts, HeaderCall call) {
   if ((parts.sink != nullptr) != call.header.sends() ||
       (parts.source != nullptr) != call.header.accepts()) {
-    return FailWith(absl::InvalidArgumentError("the endpoint expects other content"),
-                    std::move(call.responder));
+    return FailHeader(absl::InvalidArgumentError("the endpoint expects other content"),
+                      std::move(call.responder));
   }
   parts.caller = key.first;
   parts.since_ns = turn_->now_ns();
@@ -309,65 +325,6 @@ bool TransferTable::MakeRoom(NodeId caller) {
   std::sort(orphans.begin(), orphans.end());
   for (size_t i = 0; i + kTransfersMax < orphans.size(); ++i) Forget(orphans[i].second);
   return running < kTransfersMax;
-}
-
-absl::StatusOr<std::shared_ptr<ContentSink>> TransferTable::OpenSnapshot(
-    const Caller& caller, const TransferHeader& header, ServedTransfer::Snapshot* snapshot) {
-  RaftpbDecoder decoder;
-  MessageView message;
-  if (decoder.Decode(header.snapshot(), &message) != DecodeError::kNone ||
-      message.type != MessageType::kSnap || !IsEncodable(message)) {
-    return absl::InvalidArgumentError("the header contains no MsgSnap");
-  }
-  *snapshot = {header.group(), message.to, message.term, StateOf(message)};
-  const auto [running, installing] = FindEarlier(*snapshot);
-  for (const ServedTransfer* const earlier : {running, installing}) {
-    if (earlier != nullptr && snapshot->term < earlier->parts().snapshot.term) {
-      return absl::FailedPreconditionError("a snapshot of a later term is being received");
-    }
-  }
-  const auto end_running = [&caller, running = running] {
-    if (running == nullptr || running->replaced()) return;
-    running->Replace(absl::StrCat("node ", caller.node, " has sent another snapshot"),
-                     /*keep_content=*/false);
-  };
-  for (ServedTransfer* const earlier : {running, installing}) {
-    if (earlier == nullptr || !header.skips() || !earlier->IsContinuedBy(*snapshot)) continue;
-    std::shared_ptr<ContentSink> received = earlier->parts().sink;
-    earlier->Replace(absl::StrCat("node ", caller.node, " has sent this snapshot again"),
-                     /*keep_content=*/true);
-    end_running();
-    if (earlier == running) handler_->OnSnapshotResumed(caller.node, header.group(), message);
-    return received;
-  }
-  const TransferSubject subject = SubjectOf(caller.node, header);
-  if (absl::Status status = limits_.unfinished().Admit(subject); !status.ok()) return status;
-  std::unique_ptr<ContentWriter> writer =
-      handler_->OnSnapshot(caller.node, header.group(), message);
-  if (writer == nullptr) {
-    return absl::FailedPreconditionError("the application refuses the snapshot");
-  }
-  end_running();
-  return std::make_shared<ContentSink>(std::move(writer), relay_, &limits_, subject,
-                                       header.skips() ? ContentMac::WithRandomKey() : nullptr);
-}
-
-TransferTable::Earlier TransferTable::FindEarlier(const ServedTransfer::Snapshot& snapshot) const {
-  Earlier found;
-  for (const auto& [key, transfer] : served_) {
-    const ServedTransfer::Snapshot& earlier = transfer->parts().snapshot;
-    const bool receives = !transfer->replaced() && !earlier.state.empty();
-    if (!receives || earlier.group != snapshot.group || earlier.replica != snapshot.replica) {
-      continue;
-    }
-    const ContentSink& sink = *transfer->parts().sink;
-    if (!sink.finishing()) {
-      found.running = transfer.get();
-    } else if (!sink.finished() && transfer->IsContinuedBy(snapshot)) {
-      found.installing = transfer.get();
-    }
-  }
-  return found;
 }
 
 void TransferTable::AdvanceServed(const ServedKey& key) {

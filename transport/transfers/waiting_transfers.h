@@ -1,10 +1,11 @@
 #ifndef HAWSER_TRANSPORT_TRANSFERS_WAITING_TRANSFERS_H_
 #define HAWSER_TRANSPORT_TRANSFERS_WAITING_TRANSFERS_H_
 
-// WaitingTransfers contains the transfers to a node that have not started, because kTransfersMax
-// others are running.
+// WaitingTransfers contains the transfers to a node that have not started: because kTransfersMax
+// others are running, or because that node has no place for a snapshot.
 
 #include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -12,16 +13,19 @@
 #include <utility>
 #include <vector>
 
-#include "absl/time/time.h"
 #include "base/clock.h"
 #include "transport/transfers/outgoing_transfer.h"
 
 namespace hawser {
 
-// Keeps transfers in the order of their calls, and finds those that have waited too long.
+// Decides which transfer starts next, and finds those that have waited too long.
 //
-// A waiting transfer stalls only while the transfers in front of it do. The TransferTable has one
-// instance for each node for which transfers wait. Performs no I/O and reads no clock.
+// Snapshots that have found no place are offered again in rounds. Half of a round are the first
+// ones by RankOf. The other half goes through all of them, because the receiver can have a place
+// for the snapshot of one group and none for that of another.
+//
+// A waiting transfer stalls only while the node does. The TransferTable has one instance for each
+// node for which transfers wait. Performs no I/O and reads no clock.
 class WaitingTransfers {
  public:
   struct Entry {
@@ -29,69 +33,57 @@ class WaitingTransfers {
     int64_t since_ns = 0;
   };
 
-  void Add(NewTransfer transfer, int64_t now_ns) {
-    const CallId call = transfer.call;
-    const Entry& entry = entries_[call] = {std::move(transfer), now_ns};
-    if (!entry.transfer.header.snapshot().empty()) snapshots_.insert(KeyOf(entry.transfer));
-    look_ns_ = std::min(look_ns_, EndNs(entry));
-  }
+  // Adds a transfer that the node has not seen, or a snapshot for which it has had no place.
+  void AddNew(NewTransfer transfer, int64_t now_ns) { Add(std::move(transfer), now_ns, &new_); }
+  void AddRefused(NewTransfer transfer, int64_t now_ns);
   // Removes the transfer of `call`, if it is here.
-  std::optional<NewTransfer> Take(CallId call) {
-    auto taken = entries_.extract(call);
-    if (taken.empty()) return std::nullopt;
-    snapshots_.erase(KeyOf(taken.mapped().transfer));
-    return std::move(taken.mapped().transfer);
-  }
+  std::optional<NewTransfer> Take(CallId call);
   // Removes a snapshot that the receiver would give up for `later`, if there is one.
-  std::optional<NewTransfer> TakeReplacedBy(const NewTransfer& later) {
-    if (later.header.snapshot().empty()) return std::nullopt;
-    const Replica replica = KeyOf(later).first;
-    for (auto next = snapshots_.lower_bound({replica, 0});
-         next != snapshots_.end() && next->first == replica; ++next) {
-      if (Replaces(later, entries_.at(next->second).transfer)) return Take(next->second);
-    }
-    return std::nullopt;
-  }
+  std::optional<NewTransfer> TakeReplacedBy(const NewTransfer& later);
   // REQUIRES: !empty().
   NewTransfer TakeFirst() { return *Take(entries_.begin()->first); }
+  // Removes the transfer that should start now, if there is one.
+  std::optional<NewTransfer> TakeNext(int64_t now_ns);
   // Removes the transfers that have exceeded their deadline or ContentTimeouts::stall.
-  std::vector<NewTransfer> TakeExpired(int64_t now_ns) {
-    std::vector<NewTransfer> expired;
-    if (now_ns < look_ns_) return expired;
-    look_ns_ = kNever;
-    for (auto next = entries_.begin(); next != entries_.end();) {
-      const auto entry = next++;
-      const int64_t end_ns = EndNs(entry->second);
-      if (end_ns <= now_ns) {
-        expired.push_back(*Take(entry->first));
-      } else {
-        look_ns_ = std::min(look_ns_, end_ns);
-      }
-    }
-    return expired;
-  }
-  // Records that a running transfer to the node has made progress.
+  std::vector<NewTransfer> TakeExpired(int64_t now_ns);
+
+  // Records that the node works, or lets transfers wait for a limit.
   void OnProgress(int64_t now_ns) { moved_ns_ = now_ns; }
+  // Records that a snapshot has left its place at the node.
+  void OnPlaceFreed() { offers_left_ = std::max(offers_left_, kOffersOfRound / 2); }
 
   // Returns when to call TakeExpired.
   int64_t look_ns() const { return look_ns_; }
+  // Returns when TakeNext has a result.
+  int64_t next_ns() const {
+    if (!new_.empty()) return 0;
+    return refused_.empty() ? kNever : offers_left_ > 0 ? 0 : round_ns_;
+  }
+  bool HasSnapshotOf(GroupId group) const;
+  size_t calls() const { return entries_.size() - snapshots_.size(); }
   bool empty() const { return entries_.empty(); }
   const std::map<CallId, Entry>& entries() const { return entries_; }
 
  private:
   using Replica = std::pair<GroupId, uint64_t>;
 
+  static constexpr int kOffersOfRound = 16;
+  static constexpr int64_t kRoundNs = 100 * kMs;
+
   static std::pair<Replica, CallId> KeyOf(const NewTransfer& transfer) {
     return {{transfer.header.group(), transfer.replica}, transfer.call};
   }
-  int64_t EndNs(const Entry& entry) const {
-    const int64_t from_ns = std::max(entry.since_ns, moved_ns_);
-    const int64_t stall_ns = absl::ToInt64Nanoseconds(entry.transfer.timeouts.stall);
-    return from_ns + std::min(std::max<int64_t>(stall_ns, 0), entry.transfer.deadline_ns - from_ns);
-  }
+  void Add(NewTransfer transfer, int64_t now_ns, std::set<TransferRank>* order);
+  int64_t EndNs(const Entry& entry) const;
 
   std::map<CallId, Entry> entries_;
   std::set<std::pair<Replica, CallId>> snapshots_;  // An index of entries_.
+  // Each entry is in one of these two.
+  std::set<TransferRank> new_;
+  std::set<TransferRank> refused_;
+  TransferRank last_visited_;  // By the half of the rounds that goes through all snapshots.
+  int offers_left_ = 0;        // In the present round.
+  int64_t round_ns_ = 0;       // When the next round begins.
   int64_t moved_ns_ = 0;
   int64_t look_ns_ = kNever;
 };

@@ -54,6 +54,7 @@ const Options& Groups::Configure(Options options) {
 absl::Status Groups::Attach(Node* node) {
   context_.node = node;
   context_.clock = node->clock();
+  node->SetSnapshotGate(&snapshots_);
   const bool has_one_thread = context_.settings.threads == 1;
   // Each event would wake all threads that wait in the node.
   if (context_.options.loop_mode == LoopMode::kShared && has_one_thread) inboxes_.WaitInNode();

@@ -8,10 +8,43 @@
 #include "adapters/raft_network/core/fast_elections.h"
 #include "adapters/raft_network/core/snapshot_content.h"
 #include "adapters/raft_network/internal/further_wire.h"
+#include "base/called_once.h"
 #include "base/mutex.h"
 #include "transport/content_io.h"
 
 namespace hawser::raft_network_internal {
+namespace {
+
+using Question = absl::AnyInvocable<absl::Status() &&>;
+
+absl::Status MalformedMetadata() {
+  return absl::InvalidArgumentError(
+      "the metadata is malformed, or has fields that the receiver lacks");
+}
+
+absl::Status NoReplica() {
+  return absl::FailedPreconditionError(
+      "the node refuses the snapshot, because it lacks the replica");
+}
+
+// Returns a function for the replica's thread that asks accept_snapshot about `snap`. Returns null
+// if there is nothing to ask, or if the snapshot is unreadable, which OnSnapshot reports.
+Question QuestionOf(Replica* replica, MessageView snap, uint64_t bytes) {
+  if (!replica->callbacks().has_accept_snapshot) return nullptr;
+  std::optional<SnapshotHead> head = TakeHead(&snap);
+  std::unique_ptr<PortedSnapshot> message =
+      head.has_value() ? replica->raft()->BeginSnapshot(snap) : nullptr;
+  if (!head.has_value() || message == nullptr) return nullptr;
+  return [replica, bytes, message = std::move(message), metadata = std::move(head->metadata)] {
+    if (!message->Complete(metadata)) return MalformedMetadata();
+    const absl::Status status = message->Offer(replica->raft(), bytes);
+    if (status.ok()) return absl::OkStatus();
+    return absl::FailedPreconditionError(
+        absl::StrCat("the application refuses the snapshot: ", status.message()));
+  };
+}
+
+}  // namespace
 
 struct IncomingSnapshot {
   NodeId from = 0;
@@ -46,11 +79,46 @@ ReceivedSnapshots::ReceivedSnapshots(Context* context, Inboxes* inboxes)
     : context_(context),
       inboxes_(inboxes),
       gate_(std::make_shared<Gate>(this)),
-      installed_(inboxes->threads()) {}
+      installed_(inboxes->threads()),
+      untaken_(inboxes->threads()) {
+  for (std::shared_ptr<const void>& each : untaken_) each = std::make_shared<char>();
+}
 
 void ReceivedSnapshots::Close() {
   MutexLock lock(&gate_->mu);
   gate_->owner = nullptr;
+}
+
+absl::StatusOr<SnapshotGate::Terms> ReceivedSnapshots::TermsOf(GroupId group,
+                                                               const MessageView& snap) {
+  const SharedReplica replica = inboxes_->Find(group);
+  const int thread =
+      replica != nullptr && replica->Accepts(snap.to) ? replica->thread() : kNoThread;
+  if (thread == kNoThread) return NoReplica();
+  Terms terms;
+  terms.queue = thread;
+  MessageView view = snap;
+  if (const std::optional<SnapshotHead> head = TakeHead(&view)) {
+    terms.size.memory_bytes = head->data_bytes.value_or(0);
+    if (head->files == SnapshotHead::Files::kNone) terms.size.bytes = head->data_bytes;
+  }
+  return terms;
+}
+
+void ReceivedSnapshots::Ask(GroupId group, const MessageView& snap, uint64_t bytes, Done done) {
+  Done answer = CalledOnce<absl::Status>(
+      [done = std::move(done)](absl::Status status) mutable { std::move(done)(std::move(status)); },
+      NoReplica());
+  const SharedReplica shared = inboxes_->Find(group);
+  Replica* const replica = shared.get();
+  const int thread = replica == nullptr ? kNoThread : replica->thread();
+  if (thread == kNoThread) return;
+  Question question = QuestionOf(replica, snap, bytes);
+  // A thread that hangs must not get a new snapshot for each one that its sender gives up.
+  if (!question && untaken_[thread].use_count() == 1) return std::move(answer)(absl::OkStatus());
+  inboxes_->Post(replica, [question = std::move(question), answer = std::move(answer)]() mutable {
+    std::move(answer)(question ? std::move(question)() : absl::OkStatus());
+  });
 }
 
 std::unique_ptr<ContentWriter> ReceivedSnapshots::OnSnapshot(NodeId from, GroupId group,
@@ -113,11 +181,13 @@ void ReceivedSnapshots::OnResumed(NodeId from, GroupId group, const MessageView&
 void ReceivedSnapshots::OnComplete(const SharedReplica& shared,
                                    const std::shared_ptr<CompleteSnapshot>& complete) {
   Replica* const replica = shared.get();
-  if (replica == nullptr) return;
+  const int thread = replica == nullptr ? kNoThread : replica->thread();
+  if (thread == kNoThread) return;
   // Fails an older snapshot that has waited, outside of the lock.
   replica->WithSnapshots(
       [&](SnapshotState& state) { return std::exchange(state.complete, complete); });
-  inboxes_->Post(replica, [this, replica, weak = std::weak_ptr(complete)] {
+  inboxes_->Post(replica, [this, replica, weak = std::weak_ptr(complete),
+                           untaken = untaken_[thread]] {
     const std::shared_ptr<CompleteSnapshot> waiting = weak.lock();
     const bool is_latest = waiting != nullptr && replica->WithSnapshots([&](SnapshotState& state) {
       if (state.complete != waiting) return false;
@@ -132,8 +202,7 @@ void ReceivedSnapshots::Step(Replica* replica, CompleteSnapshot* complete) {
   IncomingSnapshot& snapshot = *complete->snapshot;
   ContentWriter::Done done = std::exchange(complete->done, nullptr);
   if (!snapshot.message->Complete(snapshot.metadata)) {
-    return std::move(done)(absl::InvalidArgumentError(
-        "the metadata is malformed, or has fields that the receiver lacks"));
+    return std::move(done)(MalformedMetadata());
   }
   if (!replica->OnMessage(snapshot.from, snapshot.numbers)) {
     return std::move(done)(absl::FailedPreconditionError("the sender has left the group"));

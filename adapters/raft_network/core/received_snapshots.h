@@ -12,11 +12,12 @@
 #include "adapters/raft_network/core/replica.h"
 #include "codec/message_view.h"
 #include "transport/content.h"
+#include "transport/transfers/snapshot_gate.h"
 
 namespace hawser::raft_network_internal {
 
 // Each Groups owns one. The event loop calls the methods unless a comment says otherwise.
-class ReceivedSnapshots {
+class ReceivedSnapshots final : public SnapshotGate {
  public:
   ReceivedSnapshots(Context* context, Inboxes* inboxes);
   ~ReceivedSnapshots() { Close(); }
@@ -25,6 +26,10 @@ class ReceivedSnapshots {
 
   // Makes the snapshots fail that are completed from now on. Any thread can call it.
   void Close();
+
+  int queues() const override { return inboxes_->threads(); }
+  absl::StatusOr<Terms> TermsOf(GroupId group, const MessageView& snap) override;
+  void Ask(GroupId group, const MessageView& snap, uint64_t bytes, Done done) override;
 
   // Implement RaftHandler::OnSnapshot and OnSnapshotResumed.
   std::unique_ptr<ContentWriter> OnSnapshot(NodeId from, GroupId group, const MessageView& view);
@@ -48,6 +53,8 @@ class ReceivedSnapshots {
   Inboxes* const inboxes_;
   const std::shared_ptr<Gate> gate_;
   std::vector<std::vector<ContentWriter::Done>> installed_;  // By thread.
+  // For each thread, an object that each complete snapshot shares until the thread takes it.
+  std::vector<std::shared_ptr<const void>> untaken_;
 };
 
 }  // namespace hawser::raft_network_internal

@@ -57,7 +57,15 @@ void ReportSnapshot(const SentSnapshot& sent, bool succeeded, std::string error)
           absl::StrCat("a snapshot for ", MemberName(replica->group(), sent.to),
                        " has failed: ", error));
     }
-    replica->callbacks().report_snapshot(sent.to, succeeded);
+    const int thread = replica->thread();
+    if (!succeeded && replica->callbacks().report_snapshot_error) {
+      replica->callbacks().report_snapshot_error(sent.to, error);
+    }
+    // That function can have removed or moved the replica.
+    const auto report = [replica, to = sent.to, succeeded] {
+      replica->callbacks().report_snapshot(to, succeeded);
+    };
+    replica->thread() == thread ? report() : sent.inboxes->Post(replica, report);
   });
 }
 

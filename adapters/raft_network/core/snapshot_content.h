@@ -67,6 +67,11 @@ class SnapshotReader final : public ContentReader {
         });
   }
   void OnTransferEnded() override { files_->OnTransferEnded(); }
+  ContentSize ExpectedSize() const override {
+    std::optional<uint64_t> bytes = files_->ExpectedSize().bytes;
+    if (bytes.has_value()) *bytes += data_bytes_;
+    return {bytes, data_bytes_};
+  }
 
  private:
   const std::shared_ptr<const void> owner_;
@@ -103,6 +108,9 @@ class SnapshotWriter final : public ContentWriter {
 
   void Write(absl::string_view bytes, Lease lease, Done done) override;
   void Finish(Done done) override;
+  uint64_t StepsDone() const override {
+    return parts_.files == nullptr ? 0 : parts_.files->StepsDone();
+  }
 
  private:
   Parts parts_;

@@ -143,7 +143,8 @@ class OneTableTest : public ::testing::Test, private LoopThread, private Clock {
     };
     LoopThread* const loop = this;
     table_ = std::make_unique<TransferTable>(
-        &turn_, &raft_, &endpoints_, loop, call_in_bulk, [](NodeId) { return 0; }, 1);
+        &turn_, &raft_, &endpoints_, loop, call_in_bulk, [](NodeId) { return 0; },
+        [](NodeId) { return true; }, 1);
   }
   void RunFor(int64_t ms) {
     const int64_t until_ns = turn_.now_ns() + ms * kMs;

@@ -261,7 +261,7 @@ TEST_F(TransferCallerTest, TransferAboveLimitMakesNoCall) {
 }
 
 TEST_F(TransferCallerTest, HeaderIsRepeatedLaterIfTheReceiverHasNoRoom) {
-  const CallId call = StartSnapshot();
+  const CallId call = StartDownload();
   CallResult result;
   result.status = CallStatus::kServerError;
   result.text = "too many transfers";
@@ -272,6 +272,22 @@ TEST_F(TransferCallerTest, HeaderIsRepeatedLaterIfTheReceiverHasNoRoom) {
   EXPECT_TRUE(calls_.empty());
   RunFor(200);
   EXPECT_EQ(OpenCalls(), "2/header/0");
+  EXPECT_EQ(Outcome(call), "");
+}
+
+TEST_F(TransferCallerTest, SnapshotWithoutAPlaceIsOfferedAgainWithoutARead) {
+  const CallId call = StartSnapshot();
+  CallResult result;
+  result.status = CallStatus::kServerError;
+  result.text = "too many transfers";
+  CallDone done = std::move(calls_.front().done);
+  calls_.pop_front();
+  std::move(done)(std::move(result));
+  RunFor(90);
+  EXPECT_TRUE(calls_.empty());
+  RunFor(20);
+  EXPECT_EQ(OpenCalls(), "1/header/0");
+  EXPECT_EQ(application_.reads, 0);
   EXPECT_EQ(Outcome(call), "");
 }
 

@@ -28,6 +28,12 @@ class SilentReader : public ContentReader {
 
 class TransferQueueTest : public TransferTest {
  protected:
+  // With this many places, only the sender's limit makes snapshots wait.
+  void Open(const Options& first = FakeOptions(1), Options second = FakeOptions(2)) {
+    second.incoming_snapshots_max = 1024;
+    TransferTest::Open(first, second);
+  }
+
   // Sends a snapshot of another group each time, unless `group_` is set.
   TransferOutcome* Send(std::unique_ptr<ContentReader> content, ContentTimeouts timeouts = {},
                         int64_t deadline_ns = kNever) {
@@ -107,15 +113,19 @@ TEST_F(TransferQueueTest, LaterSnapshotReplacesAWaitingOneUnlessItsTermIsLower) 
   a_->Stop();
 }
 
-TEST_F(TransferQueueTest, NumberOfWaitingTransfersIsLimited) {
+TEST_F(TransferQueueTest, NumberOfWaitingCallsIsLimitedAndThatOfSnapshotsIsNot) {
   Open();
   FillWithSilentTransfers();
-  const TransferOutcome* const first = Send(Bytes());
-  for (int i = 0; i < 4096; ++i) Send(Bytes());
+  std::vector<std::string> received;
+  const TransferOutcome* const first = Copy("call", &received);
+  for (int i = 0; i < 4096; ++i) Copy("call", &received);
+  const TransferOutcome* const last = outcomes_.back().get();
+  for (int i = 0; i < 5000; ++i) Send(ReadMemory("snapshot", {}));
   cluster_.RunFor(100);
   EXPECT_EQ(first->times, 0);
-  EXPECT_EQ(outcomes_.back()->times, 1);
-  EXPECT_EQ(outcomes_.back()->status, CallStatus::kNotSent);
+  EXPECT_EQ(last->times, 1);
+  EXPECT_EQ(last->status, CallStatus::kNotSent);
+  EXPECT_EQ(outcomes_.back()->times, 0);
   a_->Stop();
 }
 
@@ -129,7 +139,7 @@ std::clock_t TimeOfSearchesAmong(CallId count) {
     return transfer;
   };
   WaitingTransfers waiting;
-  for (GroupId group = 1; group <= count; ++group) waiting.Add(snapshot_of(group), 0);
+  for (GroupId group = 1; group <= count; ++group) waiting.AddNew(snapshot_of(group), 0);
   const NewTransfer other = snapshot_of(count + 1);
   const std::clock_t began = std::clock();
   for (int i = 0; i < 100000; ++i) EXPECT_FALSE(waiting.TakeReplacedBy(other).has_value());
@@ -211,7 +221,10 @@ TEST_F(TransferQueueTest, TransfersOfEndedProcessesAreLimitedAndLeaveRoomForTheN
 
 TEST_F(TransferTest, SnapshotsThatStallOneAfterTheOtherLeaveCreditForAppends) {
   cluster_.network.SetDelay(FakeAddress(1), FakeAddress(2), 100 * kMs);
-  Open();
+  Options receiver = FakeOptions(2);
+  receiver.incoming_snapshots_max = 1024;
+  receiver.memory_bytes_max = uint64_t{16} << 30;
+  Open(FakeOptions(1), receiver);
   struct Keeper : ContentWriter {
     void Write(absl::string_view, Lease lease, Done done) override {
       kept->emplace_back(std::move(lease), std::move(done));

@@ -1,0 +1,308 @@
+// Tests that a node takes the snapshots of all senders from one budget, and that waiting for a
+// limit is no failure.
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/algorithm/container.h"
+#include "tests/transport/transfers/transfer_nodes.h"
+#include "transport/transfers/snapshot_budget.h"
+
+namespace hawser {
+namespace {
+
+// Announces a size, and provides a few bytes.
+class AnnouncingReader : public ContentReader {
+ public:
+  AnnouncingReader(ContentSize size, int* reads) : size_(size), reads_(reads) {}
+  void Read(Done done) override {
+    ++*reads_;
+    std::move(done)({{std::exchange(bytes_, ""), {}}});
+  }
+  ContentSize ExpectedSize() const override { return size_; }
+
+ private:
+  const ContentSize size_;
+  int* const reads_;
+  absl::string_view bytes_ = "state";
+};
+
+// Nodes from 2 on send to node 1, which installs a snapshot only when the test says so.
+class SnapshotAdmissionTest : public TransferTest {
+ protected:
+  static constexpr ContentSize kLarge = {100 << 20, 0};
+  static constexpr ContentSize kSmall = {1000, 0};
+
+  void Open(NodeId senders, uint64_t bytes_per_s = 0) {
+    Options options = FakeOptions(1);
+    options.memory_bytes_max = 256 << 20;
+    receiver_ = cluster_.Add(options);
+    receiver_->raft.on_snapshot = [this](NodeId from, GroupId group, const MessageView&) {
+      return WriteMemory(1 << 30, [this, from, group](std::string, ContentWriter::Done done) {
+        arrived_.push_back({from, group, std::move(done)});
+      });
+    };
+    receiver_->Start();
+    for (NodeId id = 2; id < 2 + senders; ++id) {
+      options = FakeOptions(id);
+      options.content_bytes_per_s_max = bytes_per_s;
+      FakeNode* const sender = senders_[id] = cluster_.Add(options);
+      sender->AddPeer(1);
+      receiver_->AddPeer(id);
+      sender->Start();
+    }
+    cluster_.RunFor(1000);
+  }
+  void TearDown() override {
+    for (const auto& [id, sender] : senders_) {
+      if (sender->running()) sender->Stop();
+    }
+    receiver_->Stop();
+    arrived_.clear();
+  }
+
+  // Returns the group of the snapshot.
+  GroupId Send(NodeId from, std::unique_ptr<ContentReader> content) {
+    MessageView message;
+    message.type = MessageType::kSnap;
+    TransferOutcome* const outcome = NewOutcome();
+    senders_[from]->node()->SendSnapshot(1, outcomes_.size(), message, std::move(content), kNever,
+                                         Record(outcome), timeouts_);
+    return outcomes_.size();
+  }
+  GroupId Send(NodeId from, ContentSize size, int count = 1) {
+    while (count-- > 0) Send(from, std::make_unique<AnnouncingReader>(size, &reads_));
+    return outcomes_.size();
+  }
+  void SetVotersOfNext(const std::vector<NodeId>& voters) {
+    std::vector<GroupMember> members;
+    members.reserve(voters.size());
+    for (const NodeId node : voters) members.push_back({node});
+    ASSERT_TRUE(senders_[2]->node()->SetMembers(outcomes_.size() + 1, members).ok());
+  }
+
+  bool HasArrived(GroupId group) const {
+    return absl::c_any_of(arrived_, [group](const Arrived& each) { return each.group == group; });
+  }
+  // Installs the oldest snapshot, and returns its sender.
+  NodeId InstallOne() {
+    Arrived oldest = std::move(arrived_.front());
+    arrived_.pop_front();
+    std::move(oldest.done)(absl::OkStatus());
+    return oldest.from;
+  }
+  size_t Ended() const {
+    return absl::c_count_if(outcomes_, [](const auto& each) { return each->times != 0; });
+  }
+  // Installs a snapshot every `ms`, and expects that all succeed. Returns how many have waited for
+  // their installation at most.
+  size_t InstallAll(int64_t ms, int64_t within_ms) {
+    size_t most = 0;
+    for (int64_t spent = 0; Ended() < outcomes_.size() && spent < within_ms; spent += ms) {
+      cluster_.RunFor(ms);
+      most = std::max(most, arrived_.size());
+      if (!arrived_.empty()) InstallOne();
+    }
+    for (const auto& outcome : outcomes_) {
+      EXPECT_EQ(outcome->times, 1);
+      EXPECT_EQ(outcome->status, CallStatus::kOk) << outcome->text;
+      if (HasFailure()) break;
+    }
+    return most;
+  }
+
+  struct Arrived {
+    NodeId from;
+    GroupId group;
+    ContentWriter::Done done;
+  };
+  FakeNode* receiver_ = nullptr;
+  std::map<NodeId, FakeNode*> senders_;
+  std::deque<Arrived> arrived_;
+  ContentTimeouts timeouts_;
+  int reads_ = 0;
+};
+
+TEST_F(SnapshotAdmissionTest, SendersShareThePlacesAndWaitWithoutReadingOrTimeout) {
+  Open(/*senders=*/9);
+  timeouts_.stall = absl::Seconds(1);
+  for (const auto& [id, sender] : senders_) Send(id, kLarge, 100);
+  cluster_.RunFor(5000);
+  EXPECT_EQ(arrived_.size(), 8u);
+  EXPECT_EQ(reads_, 8 * 2);
+  EXPECT_EQ(Ended(), 0u);
+  EXPECT_EQ(InstallAll(/*ms=*/10, /*within_ms=*/20000), 8u);
+}
+
+TEST_F(SnapshotAdmissionTest, SenderThatCameFirstDoesNotKeepAllPlaces) {
+  Open(/*senders=*/3);
+  Send(2, kLarge, 100);
+  cluster_.RunFor(100);
+  Send(3, kLarge, 100);
+  Send(4, kLarge, 100);
+  std::map<NodeId, int> installed;
+  for (int i = 0; i < 60; ++i) {
+    cluster_.RunFor(1000);
+    ++installed[InstallOne()];
+  }
+  for (const auto& [id, sender] : senders_) EXPECT_GE(installed[id], 12) << id;
+}
+
+TEST_F(SnapshotAdmissionTest, SmallSnapshotPassesARebalancing) {
+  Open(/*senders=*/1);
+  Send(2, kLarge, 1000);
+  cluster_.RunFor(1000);
+  const GroupId small = Send(2, kSmall);
+  EXPECT_TRUE(cluster_.RunUntil([&] { return HasArrived(small); }, 20));
+}
+
+TEST_F(SnapshotAdmissionTest, OnlyASnapshotThatAQuorumNeedsPassesARebalancingOfAllSizes) {
+  Open(/*senders=*/2);
+  senders_[2]->AddPeer(3);
+  senders_[3]->AddPeer(2);
+  Send(2, kLarge, 300);
+  Send(2, kSmall, 300);
+  cluster_.RunFor(1000);
+  SetVotersOfNext({1, 2, 3});
+  const GroupId spare = Send(2, kLarge);
+  SetVotersOfNext({1, 2, 4});
+  const GroupId needed = Send(2, kLarge);
+  EXPECT_TRUE(cluster_.RunUntil([&] { return HasArrived(needed); }, 20));
+  cluster_.RunFor(10000);
+  EXPECT_FALSE(HasArrived(spare));
+  senders_[3]->Kill();
+  EXPECT_TRUE(cluster_.RunUntil([&] { return HasArrived(spare); }, 20000));
+}
+
+TEST_F(SnapshotAdmissionTest, SnapshotsInMemoryShareAnEighthOfTheLimitOrArriveAlone) {
+  Open(/*senders=*/2);
+  for (const NodeId id : {2, 3}) Send(id, ContentSize{10 << 20, 10 << 20}, 20);
+  EXPECT_EQ(InstallAll(/*ms=*/200, /*within_ms=*/20000), 3u);
+  for (const NodeId id : {2, 3}) Send(id, ContentSize{100 << 20, 100 << 20}, 5);
+  EXPECT_EQ(InstallAll(/*ms=*/200, /*within_ms=*/20000), 1u);
+}
+
+TEST_F(SnapshotAdmissionTest, WaitForOtherInstallationsIsNoFailureButAHungOneIs) {
+  Open(/*senders=*/1);
+  timeouts_ = {absl::Seconds(60), absl::Seconds(3)};
+  Send(2, kLarge, 20);
+  InstallAll(/*ms=*/2000, /*within_ms=*/60000);
+  Send(2, kLarge);
+  ASSERT_TRUE(Ends(outcomes_.back().get(), 4000));
+  EXPECT_EQ(outcomes_.back()->status, CallStatus::kDeadlineExceeded);
+}
+
+TEST_F(SnapshotAdmissionTest, WaitForARateLimitIsNoFailureAndASmallSnapshotGoesFirst) {
+  Open(/*senders=*/1, /*bytes_per_s=*/1 << 20);
+  timeouts_.stall = absl::Seconds(1);
+  const std::string content = TestContent(2 << 20);
+  for (int i = 0; i < 12; ++i) Send(2, ReadMemory(content, {}));
+  cluster_.RunFor(100);
+  const GroupId small = Send(2, ReadMemory("small", {}));
+  EXPECT_TRUE(cluster_.RunUntil([&] { return HasArrived(small); }, 300));
+  InstallAll(/*ms=*/100, /*within_ms=*/30000);
+}
+
+TEST_F(SnapshotAdmissionTest, WaitingSnapshotsFailWhenTheirReceiverHasGone) {
+  Open(/*senders=*/1);
+  timeouts_ = {absl::Seconds(2), absl::Seconds(2)};
+  Send(2, kLarge, 200);
+  cluster_.RunFor(1000);
+  receiver_->Kill();
+  EXPECT_TRUE(cluster_.RunUntil([&] { return Ended() == 200; }, 5000));
+}
+
+TEST_F(SnapshotAdmissionTest, PlacesOfAnEndedSenderGoToOthers) {
+  Open(/*senders=*/2, /*bytes_per_s=*/1000);
+  const std::string content = TestContent(2 << 20);
+  for (int i = 0; i < 8; ++i) Send(2, ReadMemory(content, {}));
+  cluster_.RunFor(100);
+  const GroupId waiting = Send(3, kLarge);
+  cluster_.RunFor(1000);
+  EXPECT_FALSE(HasArrived(waiting));
+  senders_[2]->Kill();
+  EXPECT_TRUE(cluster_.RunUntil([&] { return HasArrived(waiting); }, 26000));
+}
+
+// Takes long for its Finish, and counts steps while `is_working` is true.
+class SyncingWriter : public ContentWriter {
+ public:
+  SyncingWriter(const bool* is_working, Done* finish) : is_working_(is_working), finish_(finish) {}
+  void Write(absl::string_view, Lease, Done done) override { std::move(done)(absl::OkStatus()); }
+  void Finish(Done done) override { *finish_ = std::move(done); }
+  uint64_t StepsDone() const override { return *is_working_ ? ++steps_ : steps_; }
+
+ private:
+  const bool* const is_working_;
+  Done* const finish_;
+  mutable uint64_t steps_ = 0;
+};
+
+TEST_F(SnapshotAdmissionTest, StepsOfAWriterCountAsProgress) {
+  Open(/*senders=*/1);
+  bool is_working = true;
+  ContentWriter::Done finish;
+  receiver_->raft.on_snapshot = [&](NodeId, GroupId, const MessageView&) {
+    return std::make_unique<SyncingWriter>(&is_working, &finish);
+  };
+  timeouts_ = {absl::Seconds(1), absl::Seconds(1)};
+  Send(2, kLarge);
+  EXPECT_FALSE(Ends(outcomes_.back().get(), 10000));
+  is_working = false;
+  EXPECT_TRUE(Ends(outcomes_.back().get(), 2000));
+  cluster_.RunFor(100);
+}
+
+SnapshotClaim ClaimOf(NodeId sender, int queue, uint64_t memory_bytes = 0) {
+  SnapshotClaim claim;
+  claim.sender = sender;
+  claim.queue = queue;
+  claim.memory_bytes = memory_bytes;
+  claim.can_wait = true;
+  return claim;
+}
+
+TEST(SnapshotBudgetTest, QueuesThatKeepTheirPlacesLeavePlacesAndMemoryForAnother) {
+  SnapshotBudget budget(/*places=*/16, /*memory_bytes=*/128 << 20, /*queues=*/4);
+  std::vector<SnapshotBudget::Place> kept;
+  for (int i = 0; i < 100; ++i) {
+    const SnapshotClaim claim = i % 3 == 0 ? ClaimOf(2, 0, 30 << 20) : ClaimOf(2, i % 3);
+    if (auto place = budget.Take(claim, nullptr, 0)) kept.push_back(std::move(place));
+  }
+  EXPECT_EQ(kept.size(), 1u + 2 + 2);
+  EXPECT_NE(budget.Take(ClaimOf(2, 3, 30 << 20), nullptr, 0), nullptr);
+}
+
+TEST(SnapshotBudgetTest, SnapshotTakesThePlaceOfTheOneThatItEnds) {
+  SnapshotBudget budget(/*places=*/4, /*memory_bytes=*/128 << 20, /*queues=*/2);
+  const SnapshotBudget::Place place = budget.Take(ClaimOf(2, 0), nullptr, 0);
+  EXPECT_EQ(budget.Take(ClaimOf(3, 0), nullptr, 0), nullptr);
+  EXPECT_NE(budget.Take(ClaimOf(4, 0), place, 0), nullptr);
+}
+
+TEST(SnapshotBudgetTest, SenderThatCannotWaitComesFirstAndInOrder) {
+  SnapshotBudget budget(/*places=*/4, /*memory_bytes=*/128 << 20, /*queues=*/2);
+  SnapshotBudget::Place place = budget.Take(ClaimOf(2, 0), nullptr, 0);
+  SnapshotClaim older = ClaimOf(3, 0);
+  older.can_wait = false;
+  SnapshotClaim newer = older;
+  newer.transfer = 1;
+  EXPECT_EQ(budget.Take(older, nullptr, 1), nullptr);
+  place = nullptr;
+  EXPECT_EQ(budget.Take(ClaimOf(2, 0), nullptr, 2), nullptr);
+  EXPECT_EQ(budget.Take(newer, nullptr, 3), nullptr);
+  EXPECT_NE(budget.Take(older, nullptr, 4), nullptr);
+  // A sender that no longer asks keeps no place.
+  EXPECT_NE(budget.Take(ClaimOf(2, 0), nullptr, 1000 * kMs), nullptr);
+}
+
+}  // namespace
+}  // namespace hawser
