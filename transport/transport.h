@@ -255,8 +255,8 @@ class Transport {
   // the nodes were not connected for a minute (kNotSent if the transfer has not started by then).
   // A slow reader or writer ends it only through `timeouts`. `done` runs exactly once. Up to 64
   // transfers to each node run at the same time. Further ones wait in order; they stall only while
-  // all of those do, and end with kNotSent if the node cannot be reached, or if 4096 wait already
-  // (for all nodes together, at most a third of RLIMIT_NOFILE).
+  // all of those do, and end with kNotSent if the node cannot be reached, or if 4096 calls wait
+  // already (for all nodes together, at most a third of RLIMIT_NOFILE).
 
   // Sends a MsgSnap without data, and its data as `content`. RaftHandler::OnSnapshot of `node`
   // handles it.
@@ -268,8 +268,11 @@ class Transport {
   // except `from` and `term` are equal. If their contents differ, the new transfer fails once.
   //
   // `node` drops what it has received when the sender cancels or reaches its deadline, and 60 s
-  // after the sender has ended. So do not cancel a snapshot because the leader steps down: the next
-  // leader can continue it. `message` has at most 3 KiB.
+  // after the sender has ended, or earlier if it needs the place. So do not cancel a snapshot
+  // because the leader steps down: the next leader can continue it. `message` has at most 3 KiB.
+  //
+  // A snapshot waits until `node` has a place for it (Options::incoming_snapshots_max). Any number
+  // can wait. Neither that wait nor one for a rate limit counts for `timeouts`.
   //
   // A snapshot ends with kSuperseded if a later one was started for the same `node`, `group` and
   // message.to. Report all other results to the Raft.

@@ -35,7 +35,10 @@ SnapshotBudget::Place SnapshotBudget::Take(const SnapshotClaim& claim, const Pla
   const std::vector<Pool> pools = PoolsOf(claim);
   for (const Pool pool : pools) {
     Use use = TakenIn(pool, claim.queue, replaced);
-    if (replaced == nullptr) AddWaiters(pool, claim, now_ns, &use);
+    if (replaced == nullptr) {
+      AddWaiters(pool, claim, now_ns, &use);
+      use.places += PlacesOf(KeyOf(claim, pool));
+    }
     if (!HasRoom(pool, use, claim)) continue;
     for (const Pool each : pools) waiters_.erase(KeyOf(claim, each));
     Place place = std::make_shared<char>();

@@ -37,7 +37,8 @@ struct SnapshotClaim {
 //
 // A quarter of the places is kept for needed snapshots, and a quarter for small ones, so that
 // neither waits behind a rebalancing. Each queue has its own part of each pool, so that a thread
-// that hangs blocks no other one.
+// that hangs blocks no other one. A sender must leave as many places free as it has, so that a slow
+// one blocks no other sender.
 //
 // A snapshot without a place waits at its sender, which asks again. The sender that has just freed
 // a place asks first, so places are kept for the senders that have been refused for some time.

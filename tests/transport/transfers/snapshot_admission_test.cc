@@ -220,12 +220,17 @@ TEST_F(SnapshotAdmissionTest, WaitingSnapshotsFailWhenTheirReceiverHasGone) {
   EXPECT_TRUE(cluster_.RunUntil([&] { return Ended() == 200; }, 5000));
 }
 
-TEST_F(SnapshotAdmissionTest, PlacesOfAnEndedSenderGoToOthers) {
-  Open(/*senders=*/2, /*bytes_per_s=*/1000);
+TEST_F(SnapshotAdmissionTest, OneSlowSenderLeavesPlacesAndThoseOfAnEndedOneGoToOthers) {
+  Open(/*senders=*/5, /*bytes_per_s=*/1000);
   const std::string content = TestContent(2 << 20);
-  for (int i = 0; i < 8; ++i) Send(2, ReadMemory(content, {}));
-  cluster_.RunFor(100);
-  const GroupId waiting = Send(3, kLarge);
+  for (const NodeId id : {2, 3, 4, 5}) {
+    for (int i = 0; i < 8; ++i) Send(id, ReadMemory(content, {}));
+    cluster_.RunFor(100);
+  }
+  std::map<NodeId, int> places;
+  for (const auto& transfer : receiver_->Describe().transfers) ++places[transfer.node];
+  EXPECT_EQ(places, (std::map<NodeId, int>{{2, 4}, {3, 2}, {4, 1}, {5, 1}}));
+  const GroupId waiting = Send(6, kLarge);
   cluster_.RunFor(1000);
   EXPECT_FALSE(HasArrived(waiting));
   senders_[2]->Kill();
@@ -274,7 +279,7 @@ TEST(SnapshotBudgetTest, QueuesThatKeepTheirPlacesLeavePlacesAndMemoryForAnother
   SnapshotBudget budget(/*places=*/16, /*memory_bytes=*/128 << 20, /*queues=*/4);
   std::vector<SnapshotBudget::Place> kept;
   for (int i = 0; i < 100; ++i) {
-    const SnapshotClaim claim = i % 3 == 0 ? ClaimOf(2, 0, 30 << 20) : ClaimOf(2, i % 3);
+    const SnapshotClaim claim = i % 3 == 0 ? ClaimOf(i, 0, 30 << 20) : ClaimOf(i, i % 3);
     if (auto place = budget.Take(claim, nullptr, 0)) kept.push_back(std::move(place));
   }
   EXPECT_EQ(kept.size(), 1u + 2 + 2);
