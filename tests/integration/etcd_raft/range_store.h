@@ -14,6 +14,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "adapters/raft_network/raft_groups.h"
 #include "base/check.h"
@@ -21,8 +22,8 @@
 
 namespace hawser::etcd_raft {
 
-// An entry is "put KEY VALUE" or "split KEY GROUP". A snapshot is "BEGIN END", followed by keys and
-// values. Has one thread.
+// An entry is "put KEY VALUE" or "split KEY GROUP". A snapshot is "BEGIN END CHILD,CHILD",
+// followed by keys and values. Has one thread.
 class RangeStore {
  public:
   using Network = RaftGroups<raftpb::Message>;
@@ -43,11 +44,13 @@ class RangeStore {
 
     RawNode raft;
     raftpb::ConfState members;
-    Range range;    // Has no keys while the replica is empty.
-    Range claimed;  // That of the snapshot which the Raft has just got.
+    Range range;                    // Has no keys while the replica is empty.
+    Range claimed;                  // That of the snapshot which the Raft has just got.
+    std::vector<GroupId> children;  // The shards that were split off.
     Done done;
     std::deque<raftpb::Entry> committed;
     uint64_t applied = 0;
+    uint64_t snapshot_index = 0;
     bool is_slow = false;     // Applies nothing.
     bool is_cut_off = false;  // Gets no messages.
     int failed_snapshots = 0;
@@ -105,7 +108,7 @@ class RangeStore {
   // Makes the shard send a snapshot in place of the entries that it has applied.
   void Compact(GroupId group) {
     Shard& shard = shards_.at(group);
-    shard.raft.CreateSnapshot(shard.applied, shard.members, DataOf(shard.range));
+    TakeSnapshot(shard);
     shard.raft.Compact(shard.applied);
   }
 
@@ -152,8 +155,21 @@ class RangeStore {
     return absl::OkStatus();
   }
 
-  std::string DataOf(const Range& range) const {
-    std::string text = absl::StrCat(range.begin, " ", range.end);
+  void TakeSnapshot(Shard& shard) {
+    if (std::exchange(shard.snapshot_index, shard.applied) == shard.applied) return;
+    shard.raft.CreateSnapshot(shard.applied, shard.members, DataOf(shard.range, shard.children));
+  }
+
+  static std::vector<GroupId> ChildrenIn(const std::string& text) {
+    std::vector<GroupId> children;
+    const std::vector<std::string> ids =
+        absl::StrSplit(WordsOf(text).at(2), ',', absl::SkipEmpty());
+    for (const std::string& id : ids) children.push_back(std::stoull(id));
+    return children;
+  }
+
+  std::string DataOf(const Range& range, const std::vector<GroupId>& children) const {
+    std::string text = absl::StrCat(range.begin, " ", range.end, " ", absl::StrJoin(children, ","));
     for (auto at = data_.lower_bound(range.begin); at != data_.lower_bound(range.end); ++at) {
       absl::StrAppend(&text, " ", at->first, " ", at->second);
     }
@@ -162,7 +178,7 @@ class RangeStore {
 
   raftpb::Snapshot FirstSnapshot(const Range& range, const raftpb::ConfState& members) const {
     raftpb::Snapshot snapshot;
-    snapshot.set_data(DataOf(range));
+    snapshot.set_data(DataOf(range, /*children=*/{}));
     snapshot.mutable_metadata()->set_index(kFirstIndex);
     snapshot.mutable_metadata()->set_term(kFirstTerm);
     *snapshot.mutable_metadata()->mutable_conf_state() = members;
@@ -173,11 +189,15 @@ class RangeStore {
     Shard& shard = shards_.at(group);
     data_.erase(data_.lower_bound(shard.range.begin), data_.lower_bound(shard.range.end));
     const std::vector<std::string> words = WordsOf(snapshot.data());
-    for (size_t i = 2; i < words.size(); i += 2) data_[words[i]] = words.at(i + 1);
+    for (size_t i = 3; i < words.size(); i += 2) data_[words[i]] = words.at(i + 1);
     shard.range = RangeIn(snapshot.data());
     shard.members = snapshot.metadata().conf_state();
     shard.applied = snapshot.metadata().index();
     shard.committed.clear();
+    shard.children = ChildrenIn(snapshot.data());
+    for (const GroupId child : shard.children) {
+      if (shards_.count(child) == 0) AddEmptyShard(child);
+    }
     network_.SetMembers(group, shard.members, shard.applied);
     std::exchange(shard.done, nullptr)(absl::OkStatus());
   }
@@ -193,6 +213,8 @@ class RangeStore {
     const Range range = {key, std::exchange(parent.range.end, key)};
     Shard& shard = StartShard(group, range, parent.members);
     if (parent.raft.Status().leader == id_) shard.raft.Campaign();
+    parent.children.push_back(group);
+    TakeSnapshot(parent);
   }
 
   const NodeId id_;

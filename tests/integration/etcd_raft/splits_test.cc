@@ -31,7 +31,7 @@ class SplitsTest : public testing::Test {
     for (const NodeId id : members.voters()) {
       RangeStore::Network::Settings settings;
       settings.on_unknown_replica = [this, id](GroupId group, NodeId, const raftpb::Message&) {
-        stores_.at(id).AddEmptyShard(group);
+        if (id != down_) stores_.at(id).AddEmptyShard(group);
       };
       RangeStore::Network* const network = &networks_.try_emplace(id, settings).first->second;
       ASSERT_TRUE(CreateInProcess(networks_, id).ok());
@@ -81,12 +81,13 @@ class SplitsTest : public testing::Test {
       if (Has(2, kChild) && LeaderOf(1, kChild) == 0 && ++rounds_ % 10 == 0) {
         shard(1, kChild).raft.Campaign();
       }
-      return LeaderOf(3, kChild) == 1;
+      return LeaderOf(down_ == 3 ? 2 : 3, kChild) == 1;
     }));
     shard(1, kChild).raft.Propose("put x new");
     ASSERT_TRUE(RunUntil([&] { return stores_.at(2).data() == Data{{"x", "new"}}; }));
   }
 
+  NodeId down_ = 0;  // This node adds no unknown replica.
   int rounds_ = 0;
   TestDirectory directory_;
   std::map<NodeId, RangeStore::Network> networks_;
@@ -148,6 +149,46 @@ TEST_F(SplitsTest, NodeThatMissesTheSplitGetsBothShardsFromSnapshots) {
   EXPECT_TRUE(RunUntil([&] { return stores_.at(3).data() == stores_.at(1).data(); }));
   EXPECT_EQ(shard(3, kParent).range.end, "m");
   EXPECT_EQ(shard(3, kChild).range.begin, "m");
+}
+
+// Node 3 is down during the split. Node 2 fails before node 3 returns.
+TEST_F(SplitsTest, ChildElectsALeaderWithTwoOfThreeNodes) {
+  shard(3, kParent).is_cut_off = true;
+  down_ = 3;
+  SplitWithoutNode3();
+  shard(1, kParent).raft.Propose("put b left");
+  ASSERT_TRUE(RunUntil([&] { return stores_.at(2).data().size() == 2; }));
+  stores_.at(1).Compact(kParent);
+  shard(2, kParent).is_cut_off = shard(2, kChild).is_cut_off = true;
+  ASSERT_TRUE(RunUntil([&] { return LeaderOf(1, kChild) == 0 && LeaderOf(1, kParent) == 0; }));
+  for (int i = 0; i < 3; ++i) RunRound();
+  down_ = 0;
+  shard(3, kParent).is_cut_off = false;
+  EXPECT_TRUE(RunUntil([&] {
+    for (const NodeId id : {1, 3}) {
+      for (auto& [group, each] : stores_.at(id).shards()) {
+        if (LeaderOf(id, group) != id) each.raft.Tick();
+      }
+    }
+    return stores_.at(3).data() == stores_.at(1).data();
+  }));
+  EXPECT_EQ(LeaderOf(3, kChild), 1);
+}
+
+// Node 3 misses two splits, and gets the snapshot of the last shard first.
+TEST_F(SplitsTest, SnapshotFromBeforeASplitIsNotRefusedForEver) {
+  shard(3, kParent).is_cut_off = true;
+  SplitWithoutNode3();
+  shard(3, kChild).is_cut_off = true;
+  for (int i = 0; i < 20; ++i) RunRound();
+  shard(1, kChild).raft.Propose("put n kept");
+  shard(1, kChild).raft.Propose("split s 3");
+  ASSERT_TRUE(RunUntil([&] { return LeaderOf(3, 3) == 1; }));
+  stores_.at(1).Compact(kParent);
+  shard(3, kParent).is_cut_off = false;
+  ASSERT_TRUE(RunUntil([&] { return shard(3, 3).range.begin == "s"; }));
+  shard(3, kChild).is_cut_off = false;
+  EXPECT_TRUE(RunUntil([&] { return stores_.at(3).data() == stores_.at(1).data(); }));
 }
 
 }  // namespace
