@@ -36,6 +36,8 @@ struct ContentSegment {
 struct ContentSize {
   std::optional<uint64_t> bytes;
   uint64_t memory_bytes = 0;  // The part that lies in memory, as it probably will at the receiver.
+  // False if the reader has no file descriptor yet. Any number of such snapshots can wait.
+  bool may_have_descriptor = true;
 };
 
 // Provides the content that this node sends. Implemented by the application.

@@ -41,7 +41,7 @@ class DirectoryReader final : public ContentReader {
         }));
   }
 
-  ContentSize ExpectedSize() const override { return {bytes_}; }
+  ContentSize ExpectedSize() const override { return {bytes_, 0, /*may_have_descriptor=*/false}; }
 
  private:
   absl::StatusOr<ContentSegment> ReadSegment(ContentShare share) {

@@ -76,8 +76,9 @@ class InputReader final : public ContentReader {
   }
 
   ContentSize ExpectedSize() const override {
-    if (bytes_.has_value() || !S_ISREG(named_.st_mode)) return {bytes_};
-    return {static_cast<uint64_t>(named_.st_size)};
+    ContentSize size = {bytes_, 0, /*may_have_descriptor=*/fd_ >= 0};
+    if (!bytes_.has_value() && S_ISREG(named_.st_mode)) size.bytes = named_.st_size;
+    return size;
   }
 
   void OnTransferEnded() override {

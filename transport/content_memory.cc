@@ -43,7 +43,9 @@ class MemoryReader final : public ContentReader {
     std::move(done)(segment);
   }
 
-  ContentSize ExpectedSize() const override { return {total_, total_}; }
+  ContentSize ExpectedSize() const override {
+    return {total_, total_, /*may_have_descriptor=*/false};
+  }
 
  private:
   using SharedMemory = std::shared_ptr<void>;

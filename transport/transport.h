@@ -255,8 +255,9 @@ class Transport {
   // the nodes were not connected for a minute (kNotSent if the transfer has not started by then).
   // A slow reader or writer ends it only through `timeouts`. `done` runs exactly once. Up to 64
   // transfers to each node run at the same time. Further ones wait in order; they stall only while
-  // all of those do, and end with kNotSent if the node cannot be reached, or if 4096 calls wait
-  // already (for all nodes together, at most a third of RLIMIT_NOFILE).
+  // all of those do, and end with kNotSent if the node cannot be reached, or if 4096 wait already
+  // (for all nodes together, at most a third of RLIMIT_NOFILE). That does not count the snapshots
+  // whose ContentSize says that they have no descriptor.
 
   // Sends a MsgSnap without data, and its data as `content`. RaftHandler::OnSnapshot of `node`
   // handles it.

@@ -28,6 +28,7 @@ class ConfirmedReader final : public ContentReader {
 
   void Read(Done done) override;
   void OnTransferEnded() override;
+  ContentSize ExpectedSize() const override { return descriptor_->ExpectedSize(); }
 
  private:
   // Counts a segment of `bytes` bytes, and returns an error if it contradicts the confirmation.

@@ -19,6 +19,7 @@ class DeferredWriter final : public ContentWriter {
     executor_(
         [writer = writer_, done = std::move(done)]() mutable { writer->Finish(std::move(done)); });
   }
+  uint64_t StepsDone() const override { return writer_->StepsDone(); }
 
  private:
   const std::shared_ptr<ContentWriter> writer_;

@@ -208,6 +208,7 @@ class ContentSource : public std::enable_shared_from_this<ContentSource> {
   std::unique_ptr<ContentReader> TakeReader() { return std::move(*reader_); }
 
   const absl::Status& status() const { return status_; }
+  bool waits_for_reader() const { return reading_ && sent_ == read_; }
   bool skipping() const { return sent_ < skip_end_; }
   // Returns true if Next must be called again soon, because it has skipped much at once.
   bool has_more_to_skip() const { return skipping() && sent_ < read_; }

@@ -98,7 +98,7 @@ NewTransfer OutgoingTransfer::TakeBack() {
 
 bool OutgoingTransfer::OnLimited(int64_t now_ns) {
   const bool waits = state_ == TransferState::kMoving && !accepted_ && !source_->all_sent() &&
-                     bytes_unaccepted() == 0;
+                     !source_->waits_for_reader() && bytes_unaccepted() == 0;
   if (waits) moved_ns_ = now_ns;
   return waits;
 }
@@ -163,7 +163,7 @@ bool OutgoingTransfer::Next(const TransferWindow& window, bool may_send, Request
   CheckContent();
   *request = Request();
   // The receiver would take a repeated "header" for the later one of the two snapshots.
-  if (replaced && retry_ns_ != 0 && !attempt_.header_sent && !header().resumes()) {
+  if (replaced && attempt_.number != 0 && !attempt_.header_sent && !header().resumes()) {
     End(CallStatus::kServerError, kReplacedWhileWaiting);
   }
   if (state_ == TransferState::kOpening && !attempt_.header_sent) {

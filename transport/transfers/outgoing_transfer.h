@@ -94,6 +94,7 @@ struct NewTransfer {
   uint64_t replica = 0;
   uint64_t term = 0;
   int64_t since_ns = 0;  // When the TransferTable has got it.
+  bool may_have_descriptor = true;
 };
 
 // Orders the transfers to a node: first the snapshots that a quorum needs, then the small ones, and

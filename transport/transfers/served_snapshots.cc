@@ -59,6 +59,7 @@ void TransferTable::OfferSnapshot(const ServedKey& key, HeaderCall call) {
     return FailHeader(absl::ResourceExhaustedError(kTooManyTransfers), std::move(call.responder));
   }
   if (gate_ == nullptr) return BeginSnapshot(key, std::move(call));
+  call.snapshot.place->handed_ns = turn_->now_ns();
   opening_.emplace(key, std::move(call));
   // The relay runs nothing after this table has gone.
   gate_->Ask(header.group(), message, *bytes, [this, key, relay = relay_](absl::Status answer) {
@@ -85,14 +86,16 @@ absl::StatusOr<uint64_t> TransferTable::FindPlace(const ServedKey& key, const Me
     const ServedTransfer* const replaced = FindEarlier(call->snapshot).value_or(Earlier()).running;
     call->snapshot.place = budget_.Take(
         claim, replaced == nullptr ? nullptr : replaced->parts().snapshot.place, turn_->now_ns());
-  } while (call->snapshot.place == nullptr && ForgetAbandoned());
+  } while (call->snapshot.place == nullptr && ForgetAbandoned(claim));
   return bytes;
 }
 
-bool TransferTable::ForgetAbandoned() {
+bool TransferTable::ForgetAbandoned(const SnapshotClaim& claim) {
+  const bool needs_memory = claim.memory_bytes > kSmallSnapshotBytesMax;
   auto oldest = served_.end();
   for (auto each = served_.begin(); each != served_.end(); ++each) {
     if (!each->second->IsAbandoned(turn_->now_ns())) continue;
+    if (!needs_memory && each->second->parts().snapshot.queue != claim.queue) continue;
     if (oldest == served_.end() || each->second->called_ns < oldest->second->called_ns) {
       oldest = each;
     }
@@ -119,6 +122,7 @@ void TransferTable::OnAnswer(const ServedKey& key, const absl::Status& answer) {
   auto waiting = opening_.extract(key);
   if (waiting.empty()) return;
   if (!answer.ok()) return RefuseSnapshot(answer, std::move(waiting.mapped()));
+  waiting.mapped().snapshot.place->handed_ns = kNever;
   BeginSnapshot(key, std::move(waiting.mapped()));
 }
 

@@ -212,6 +212,10 @@ void TransferTable::Serve(const Caller& caller, absl::string_view call, absl::st
   transfer->OnCall(name, request, std::move(lease), installed == nullptr ? 0 : *installed,
                    std::move(responder));
   transfer->busy = false;
+  if (parts.snapshot.place != nullptr && transfer->is_installing()) {
+    int64_t& handed_ns = parts.snapshot.place->handed_ns;
+    handed_ns = std::min(handed_ns, turn_->now_ns());
+  }
   AdvanceServed(key);
 }
 

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "absl/algorithm/container.h"
-#include "base/clock.h"
 #include "base/erase_if.h"
 
 namespace hawser {
@@ -16,6 +15,8 @@ constexpr int64_t kSenderPatienceNs = 2000 * kMs;
 // A sender that still waits asks at least twice in this time.
 constexpr int64_t kWaiterSilentNsMax = 600 * kMs;
 constexpr size_t kWaitersMax = 4096;
+// A thread is late if a snapshot has waited this long for its answer or its installation.
+constexpr int64_t kLateNs = 2000 * kMs;
 
 // Limits an announced size, so that sums cannot overflow.
 uint64_t CountedBytes(const SnapshotClaim& claim) {
@@ -27,32 +28,56 @@ int64_t DueNs(const SnapshotClaim& claim, int64_t now_ns) {
   return claim.can_wait ? now_ns + kSenderPatienceNs : now_ns;
 }
 
+bool IsSameTransfer(const SnapshotClaim& a, const SnapshotClaim& b) {
+  return a.sender == b.sender && a.transfer == b.transfer;
+}
+
+template <typename Waiters>
+void EraseSilent(Waiters* waiters, int64_t now_ns) {
+  for (auto each = waiters->begin(); each != waiters->end();) {
+    const bool has_gone = now_ns - each->second.asked_ns > kWaiterSilentNsMax;
+    each = has_gone ? waiters->erase(each) : std::next(each);
+  }
+}
+
 }  // namespace
 
 SnapshotBudget::Place SnapshotBudget::Take(const SnapshotClaim& claim, const Place& replaced,
                                            int64_t now_ns) {
-  Prune(now_ns);
+  EraseIf(&taken_, [](const Taken& each) { return each.place.expired(); });
+  EraseSilent(&waiters_, now_ns);
+  EraseSilent(&memory_waiters_, now_ns);
   const std::vector<Pool> pools = PoolsOf(claim);
   for (const Pool pool : pools) {
-    Use use = TakenIn(pool, claim.queue, replaced);
-    if (replaced == nullptr) {
-      AddWaiters(pool, claim, now_ns, &use);
-      use.places += PlacesOf(KeyOf(claim, pool));
+    if (!HasPlace(pool, claim, replaced, now_ns) || !HasMemory(pool, claim, replaced, now_ns)) {
+      continue;
     }
-    if (!HasRoom(pool, use, claim)) continue;
-    for (const Pool each : pools) waiters_.erase(KeyOf(claim, each));
-    Place place = std::make_shared<char>();
+    waiters_.erase(KeyOf(claim, pool));
+    const auto kept = memory_waiters_.find(pool);
+    if (kept != memory_waiters_.end() && IsSameTransfer(kept->second.claim, claim)) {
+      memory_waiters_.erase(kept);
+    }
+    Place place = std::make_shared<Occupant>();
     taken_.push_back({place, pool, claim});
     return place;
   }
-  for (const Pool pool : pools) {
-    const WaiterKey key = KeyOf(claim, pool);
-    if (waiters_.size() >= kWaitersMax && waiters_.count(key) == 0) continue;
-    Waiter& waiter = waiters_.try_emplace(key, Waiter{DueNs(claim, now_ns)}).first->second;
-    waiter.asked_ns = now_ns;
-    waiter.memory_bytes = CountedBytes(claim);
-  }
+  for (const Pool pool : pools) Wait(pool, claim, HasPlace(pool, claim, replaced, now_ns), now_ns);
   return nullptr;
+}
+
+void SnapshotBudget::Wait(Pool pool, const SnapshotClaim& claim, bool lacks_only_memory,
+                          int64_t now_ns) {
+  const Waiter waiter = {DueNs(claim, now_ns), now_ns};
+  const WaiterKey key = KeyOf(claim, pool);
+  if (waiters_.size() < kWaitersMax || waiters_.count(key) != 0) {
+    waiters_.try_emplace(key, waiter).first->second.asked_ns = now_ns;
+  }
+  const auto kept = memory_waiters_.find(pool);
+  if (kept == memory_waiters_.end() || !Competes(kept->second.claim, claim, now_ns)) {
+    if (lacks_only_memory) memory_waiters_[pool] = {waiter, claim};
+  } else if (IsSameTransfer(kept->second.claim, claim)) {
+    kept->second.asked_ns = now_ns;
+  }
 }
 
 std::vector<SnapshotBudget::Pool> SnapshotBudget::PoolsOf(const SnapshotClaim& claim) {
@@ -67,43 +92,30 @@ SnapshotBudget::WaiterKey SnapshotBudget::KeyOf(const SnapshotClaim& claim, Pool
   return {claim.queue, pool, claim.sender, claim.can_wait ? 0 : claim.transfer};
 }
 
-void SnapshotBudget::Prune(int64_t now_ns) {
-  EraseIf(&taken_, [](const Taken& each) { return each.place.expired(); });
-  for (auto each = waiters_.begin(); each != waiters_.end();) {
-    const bool has_gone = now_ns - each->second.asked_ns > kWaiterSilentNsMax;
-    each = has_gone ? waiters_.erase(each) : std::next(each);
-  }
+bool SnapshotBudget::HasPlace(Pool pool, const SnapshotClaim& claim, const Place& replaced,
+                              int64_t now_ns) const {
+  auto used = static_cast<size_t>(absl::c_count_if(taken_, [&](const Taken& each) {
+    return each.pool == pool && each.claim.queue == claim.queue && each.place.lock() != replaced;
+  }));
+  if (replaced == nullptr)
+    used += WaitersBefore(pool, claim, now_ns) + PlacesOf(KeyOf(claim, pool));
+  const size_t places = pool == Pool::kCommon ? places_ - places_ / 4 * 2 : places_ / 4;
+  return used < std::max<size_t>(places / static_cast<size_t>(queues_), 1);
 }
 
-SnapshotBudget::Use SnapshotBudget::TakenIn(Pool pool, int queue, const Place& except) const {
-  Use use;
-  for (const Taken& each : taken_) {
-    if (each.pool != pool || each.place.lock() == except) continue;
-    use.bytes += CountedBytes(each.claim);
-    if (each.claim.queue != queue) continue;
-    use.queue_bytes += CountedBytes(each.claim);
-    ++use.places;
-  }
-  return use;
-}
-
-void SnapshotBudget::AddWaiters(Pool pool, const SnapshotClaim& claim, int64_t now_ns,
-                                Use* use) const {
+size_t SnapshotBudget::WaitersBefore(Pool pool, const SnapshotClaim& claim, int64_t now_ns) const {
   const WaiterKey own_key = KeyOf(claim, pool);
   const auto own = waiters_.find(own_key);
   const auto own_rank =
       std::make_tuple(PlacesOf(own_key),
                       own != waiters_.end() ? own->second.due_ns : DueNs(claim, now_ns), own_key);
-  const auto end = waiters_.upper_bound({claim.queue, pool, UINT64_MAX, UINT64_MAX});
-  for (auto each = waiters_.lower_bound({claim.queue, pool, 0, 0}); each != end; ++each) {
-    const auto& [key, waiter] = *each;
-    if (waiter.due_ns > now_ns || std::make_tuple(PlacesOf(key), waiter.due_ns, key) >= own_rank) {
-      continue;
-    }
-    ++use->places;
-    use->queue_bytes += waiter.memory_bytes;
-    use->bytes += waiter.memory_bytes;
-  }
+  const auto comes_first = [&](const auto& entry) {
+    const auto& [key, waiter] = entry;
+    return waiter.due_ns <= now_ns && std::make_tuple(PlacesOf(key), waiter.due_ns, key) < own_rank;
+  };
+  return static_cast<size_t>(std::count_if(
+      waiters_.lower_bound({claim.queue, pool, 0, 0}),
+      waiters_.upper_bound({claim.queue, pool, UINT64_MAX, UINT64_MAX}), comes_first));
 }
 
 size_t SnapshotBudget::PlacesOf(const WaiterKey& key) const {
@@ -111,16 +123,32 @@ size_t SnapshotBudget::PlacesOf(const WaiterKey& key) const {
       taken_, [&key](const Taken& each) { return KeyOf(each.claim, each.pool) == key; }));
 }
 
-bool SnapshotBudget::HasRoom(Pool pool, const Use& use, const SnapshotClaim& claim) const {
-  const size_t places = pool == Pool::kCommon ? places_ - places_ / 4 * 2 : places_ / 4;
-  if (use.places >= std::max<size_t>(places / static_cast<size_t>(queues_), 1)) return false;
-  const uint64_t bytes = CountedBytes(claim);
-  // A snapshot above a limit is received alone.
-  const auto fits = [bytes](uint64_t used, uint64_t limit) {
-    return bytes == 0 || used == 0 || used + bytes <= limit;
-  };
-  return fits(use.bytes, pool_bytes_) &&
-         fits(use.queue_bytes, queues_ > 1 ? pool_bytes_ / 2 : pool_bytes_);
+bool SnapshotBudget::HasMemory(Pool pool, const SnapshotClaim& claim, const Place& replaced,
+                               int64_t now_ns) const {
+  if (CountedBytes(claim) == 0) return true;
+  uint64_t used = 0;
+  for (const Taken& each : taken_) {
+    if (each.pool == pool && each.place.lock() != replaced && Competes(each.claim, claim, now_ns)) {
+      used += CountedBytes(each.claim);
+    }
+  }
+  const auto kept = memory_waiters_.find(pool);
+  if (replaced == nullptr && kept != memory_waiters_.end()) {
+    const MemoryWaiter& waiter = kept->second;
+    const bool comes_first = waiter.due_ns <= now_ns && !IsSameTransfer(waiter.claim, claim);
+    if (comes_first && Competes(waiter.claim, claim, now_ns)) used += CountedBytes(waiter.claim);
+  }
+  // A snapshot above the limit is received alone.
+  return used == 0 || used + CountedBytes(claim) <= pool_bytes_;
+}
+
+bool SnapshotBudget::Competes(const SnapshotClaim& other, const SnapshotClaim& claim,
+                              int64_t now_ns) const {
+  return other.queue == claim.queue || absl::c_none_of(taken_, [&](const Taken& each) {
+           const Place place = each.place.lock();
+           return each.claim.queue == other.queue && place != nullptr &&
+                  place->handed_ns <= now_ns - kLateNs;
+         });
 }
 
 }  // namespace hawser

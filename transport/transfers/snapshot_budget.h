@@ -10,6 +10,7 @@
 #include <tuple>
 #include <vector>
 
+#include "base/clock.h"
 #include "transport/types.h"
 
 namespace hawser {
@@ -36,18 +37,23 @@ struct SnapshotClaim {
 // Divides the places and the memory for snapshots among all senders.
 //
 // A quarter of the places is kept for needed snapshots, and a quarter for small ones, so that
-// neither waits behind a rebalancing. Each queue has its own part of each pool, so that a thread
-// that hangs blocks no other one. A sender must leave as many places free as it has, so that a slow
-// one blocks no other sender.
+// neither waits behind a rebalancing. Each queue has its own part of the places of each pool, and
+// the memory of a queue whose thread is late does not count against the others, so a thread that
+// hangs blocks no other one. A sender must leave as many places free as it has, so that a slow one
+// blocks no other sender.
 //
 // A snapshot without a place waits at its sender, which asks again. The sender that has just freed
 // a place asks first, so places are kept for the senders that have been refused for some time.
+// Memory is kept for one such snapshot at a time, which smaller ones would otherwise overtake.
 //
 // Each TransferTable has one instance. Performs no I/O and reads no clock.
 class SnapshotBudget {
  public:
+  struct Occupant {
+    int64_t handed_ns = kNever;  // Since when the snapshot waits for its thread, if it does.
+  };
   // A place is taken for as long as a copy of it exists.
-  using Place = std::shared_ptr<const void>;
+  using Place = std::shared_ptr<Occupant>;
 
   // `memory_bytes` is for all snapshots. The needed ones have half of it.
   SnapshotBudget(size_t places, uint64_t memory_bytes, int queues)
@@ -61,39 +67,39 @@ class SnapshotBudget {
   enum class Pool : uint8_t { kNeeded, kSmall, kCommon };
 
   struct Taken {
-    std::weak_ptr<const void> place;
+    std::weak_ptr<Occupant> place;
     Pool pool;
     SnapshotClaim claim;
   };
   // Ends with the sender, and with the transfer if that cannot wait.
   using WaiterKey = std::tuple<int, Pool, NodeId, uint64_t>;
   struct Waiter {
-    int64_t due_ns = 0;  // From this time on, a place is kept.
+    int64_t due_ns = 0;  // From this time on, a place or memory is kept.
     int64_t asked_ns = 0;
-    uint64_t memory_bytes = 0;
   };
-  // The part of a pool that is taken, or kept for others.
-  struct Use {
-    size_t places = 0;         // Of one queue.
-    uint64_t queue_bytes = 0;  // Of the same queue.
-    uint64_t bytes = 0;        // Of all queues.
+  struct MemoryWaiter : Waiter {
+    SnapshotClaim claim;
   };
 
   static std::vector<Pool> PoolsOf(const SnapshotClaim& claim);
   static WaiterKey KeyOf(const SnapshotClaim& claim, Pool pool);
-  void Prune(int64_t now_ns);
-  Use TakenIn(Pool pool, int queue, const Place& except) const;
-  // Adds the waiters that come before `claim` to `use`.
-  void AddWaiters(Pool pool, const SnapshotClaim& claim, int64_t now_ns, Use* use) const;
+  bool HasPlace(Pool pool, const SnapshotClaim& claim, const Place& replaced, int64_t now_ns) const;
+  // Returns how many waiters come before `claim`.
+  size_t WaitersBefore(Pool pool, const SnapshotClaim& claim, int64_t now_ns) const;
   // Returns how many places count against a waiter.
   size_t PlacesOf(const WaiterKey& key) const;
-  bool HasRoom(Pool pool, const Use& use, const SnapshotClaim& claim) const;
+  bool HasMemory(Pool pool, const SnapshotClaim& claim, const Place& replaced,
+                 int64_t now_ns) const;
+  // Returns true if the memory of `other` counts against `claim`.
+  bool Competes(const SnapshotClaim& other, const SnapshotClaim& claim, int64_t now_ns) const;
+  void Wait(Pool pool, const SnapshotClaim& claim, bool lacks_only_memory, int64_t now_ns);
 
   size_t places_;
   uint64_t pool_bytes_;
   int queues_;
   std::vector<Taken> taken_;
   std::map<WaiterKey, Waiter> waiters_;
+  std::map<Pool, MemoryWaiter> memory_waiters_;
 };
 
 }  // namespace hawser

@@ -273,8 +273,9 @@ class TransferTable {
   // Sets the place of `call->snapshot`, which stays null if it must wait. Returns its size.
   absl::StatusOr<uint64_t> FindPlace(const ServedKey& key, const MessageView& message,
                                      HeaderCall* call);
-  // Forgets the transfer that has been abandoned for longest. Returns false if there is none.
-  bool ForgetAbandoned();
+  // Forgets the transfer that has been abandoned for longest, of those that can be in the way of
+  // `claim`. Returns false if there is none.
+  bool ForgetAbandoned(const SnapshotClaim& claim);
   // Ends the wait of the snapshots that `later` replaces for the answer of the gate.
   void RefuseEarlierOffers(const ServedTransfer::Snapshot& later);
   void OnAnswer(const ServedKey& key, const absl::Status& answer);

@@ -8,6 +8,7 @@ void WaitingTransfers::Add(NewTransfer transfer, int64_t now_ns, std::set<Transf
   const CallId call = transfer.call;
   const Entry& entry = entries_[call] = {std::move(transfer), now_ns};
   order->insert(RankOf(entry.transfer));
+  if (entry.transfer.may_have_descriptor) ++with_descriptors_;
   if (!entry.transfer.header.snapshot().empty()) snapshots_.insert(KeyOf(entry.transfer));
   look_ns_ = std::min(look_ns_, EndNs(entry));
 }
@@ -25,6 +26,7 @@ std::optional<NewTransfer> WaitingTransfers::Take(CallId call) {
   auto taken = entries_.extract(call);
   if (taken.empty()) return std::nullopt;
   NewTransfer& transfer = taken.mapped().transfer;
+  if (transfer.may_have_descriptor) --with_descriptors_;
   snapshots_.erase(KeyOf(transfer));
   new_.erase(RankOf(transfer));
   refused_.erase(RankOf(transfer));
@@ -68,6 +70,21 @@ std::vector<NewTransfer> WaitingTransfers::TakeExpired(int64_t now_ns) {
     }
   }
   return expired;
+}
+
+void WaitingTransfers::UpdateNeeds(absl::FunctionRef<bool(const NewTransfer&)> is_needed,
+                                   int64_t now_ns) {
+  if (now_ns < update_ns_) return;
+  update_ns_ = now_ns + kRoundNs;
+  auto next = entries_.upper_bound(last_updated_);
+  for (int i = 0; i < kNeedsOfRound && next != entries_.end(); ++i, ++next) {
+    last_updated_ = next->first;
+    NewTransfer& transfer = next->second.transfer;
+    if (refused_.erase(RankOf(transfer)) == 0) continue;
+    transfer.header.set_needed(is_needed(transfer));
+    refused_.insert(RankOf(transfer));
+  }
+  if (next == entries_.end()) last_updated_ = 0;
 }
 
 bool WaitingTransfers::HasSnapshotOf(GroupId group) const {

@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "base/clock.h"
 #include "transport/transfers/outgoing_transfer.h"
 
@@ -47,6 +48,8 @@ class WaitingTransfers {
   // Removes the transfers that have exceeded their deadline or ContentTimeouts::stall.
   std::vector<NewTransfer> TakeExpired(int64_t now_ns);
 
+  // Checks for some of the refused snapshots, once in each round, whether a quorum needs them now.
+  void UpdateNeeds(absl::FunctionRef<bool(const NewTransfer&)> is_needed, int64_t now_ns);
   // Records that the node works, or lets transfers wait for a limit.
   void OnProgress(int64_t now_ns) { moved_ns_ = now_ns; }
   // Records that a snapshot has left its place at the node.
@@ -60,7 +63,7 @@ class WaitingTransfers {
     return refused_.empty() ? kNever : offers_left_ > 0 ? 0 : round_ns_;
   }
   bool HasSnapshotOf(GroupId group) const;
-  size_t calls() const { return entries_.size() - snapshots_.size(); }
+  size_t with_descriptors() const { return with_descriptors_; }
   bool empty() const { return entries_.empty(); }
   const std::map<CallId, Entry>& entries() const { return entries_; }
 
@@ -68,6 +71,7 @@ class WaitingTransfers {
   using Replica = std::pair<GroupId, uint64_t>;
 
   static constexpr int kOffersOfRound = 16;
+  static constexpr int kNeedsOfRound = 256;
   static constexpr int64_t kRoundNs = 100 * kMs;
 
   static std::pair<Replica, CallId> KeyOf(const NewTransfer& transfer) {
@@ -84,6 +88,9 @@ class WaitingTransfers {
   TransferRank last_visited_;  // By the half of the rounds that goes through all snapshots.
   int offers_left_ = 0;        // In the present round.
   int64_t round_ns_ = 0;       // When the next round begins.
+  CallId last_updated_ = 0;    // By UpdateNeeds.
+  int64_t update_ns_ = 0;      // When it continues.
+  size_t with_descriptors_ = 0;
   int64_t moved_ns_ = 0;
   int64_t look_ns_ = kNever;
 };

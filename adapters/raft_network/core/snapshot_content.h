@@ -68,9 +68,10 @@ class SnapshotReader final : public ContentReader {
   }
   void OnTransferEnded() override { files_->OnTransferEnded(); }
   ContentSize ExpectedSize() const override {
-    std::optional<uint64_t> bytes = files_->ExpectedSize().bytes;
-    if (bytes.has_value()) *bytes += data_bytes_;
-    return {bytes, data_bytes_};
+    ContentSize size = files_->ExpectedSize();
+    if (size.bytes.has_value()) *size.bytes += data_bytes_;
+    size.memory_bytes = data_bytes_;
+    return size;
   }
 
  private:

@@ -53,6 +53,7 @@ class ContentMemoryTest : public ::testing::TestWithParam<uint64_t> {
     options.cluster_id = "test";
     options.link_policy = LinkPolicy::kGrpc;
     options.memory_bytes_max = node == 1 ? GetParam() : kLimitBytes;
+    options.incoming_snapshots_max = 4 * kTransfers;  // All of them get a place.
     return Transport::Create(options, handler).value();
   }
   void SetUp() override {

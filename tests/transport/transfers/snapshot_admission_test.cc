@@ -1,135 +1,22 @@
 // Tests that a node takes the snapshots of all senders from one budget, and that waiting for a
 // limit is no failure.
 
-#include <gtest/gtest.h>
+#include "tests/transport/transfers/snapshot_admission.h"
 
-#include <algorithm>
+#include <fcntl.h>
+#include <gtest/gtest.h>
+#include <sys/resource.h>
+
 #include <cstdint>
-#include <deque>
-#include <map>
 #include <memory>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "absl/algorithm/container.h"
-#include "tests/transport/transfers/transfer_nodes.h"
 #include "transport/transfers/snapshot_budget.h"
 
 namespace hawser {
 namespace {
-
-// Announces a size, and provides a few bytes.
-class AnnouncingReader : public ContentReader {
- public:
-  AnnouncingReader(ContentSize size, int* reads) : size_(size), reads_(reads) {}
-  void Read(Done done) override {
-    ++*reads_;
-    std::move(done)({{std::exchange(bytes_, ""), {}}});
-  }
-  ContentSize ExpectedSize() const override { return size_; }
-
- private:
-  const ContentSize size_;
-  int* const reads_;
-  absl::string_view bytes_ = "state";
-};
-
-// Nodes from 2 on send to node 1, which installs a snapshot only when the test says so.
-class SnapshotAdmissionTest : public TransferTest {
- protected:
-  static constexpr ContentSize kLarge = {100 << 20, 0};
-  static constexpr ContentSize kSmall = {1000, 0};
-
-  void Open(NodeId senders, uint64_t bytes_per_s = 0) {
-    Options options = FakeOptions(1);
-    options.memory_bytes_max = 256 << 20;
-    receiver_ = cluster_.Add(options);
-    receiver_->raft.on_snapshot = [this](NodeId from, GroupId group, const MessageView&) {
-      return WriteMemory(1 << 30, [this, from, group](std::string, ContentWriter::Done done) {
-        arrived_.push_back({from, group, std::move(done)});
-      });
-    };
-    receiver_->Start();
-    for (NodeId id = 2; id < 2 + senders; ++id) {
-      options = FakeOptions(id);
-      options.content_bytes_per_s_max = bytes_per_s;
-      FakeNode* const sender = senders_[id] = cluster_.Add(options);
-      sender->AddPeer(1);
-      receiver_->AddPeer(id);
-      sender->Start();
-    }
-    cluster_.RunFor(1000);
-  }
-  void TearDown() override {
-    for (const auto& [id, sender] : senders_) {
-      if (sender->running()) sender->Stop();
-    }
-    receiver_->Stop();
-    arrived_.clear();
-  }
-
-  // Returns the group of the snapshot.
-  GroupId Send(NodeId from, std::unique_ptr<ContentReader> content) {
-    MessageView message;
-    message.type = MessageType::kSnap;
-    TransferOutcome* const outcome = NewOutcome();
-    senders_[from]->node()->SendSnapshot(1, outcomes_.size(), message, std::move(content), kNever,
-                                         Record(outcome), timeouts_);
-    return outcomes_.size();
-  }
-  GroupId Send(NodeId from, ContentSize size, int count = 1) {
-    while (count-- > 0) Send(from, std::make_unique<AnnouncingReader>(size, &reads_));
-    return outcomes_.size();
-  }
-  void SetVotersOfNext(const std::vector<NodeId>& voters) {
-    std::vector<GroupMember> members;
-    members.reserve(voters.size());
-    for (const NodeId node : voters) members.push_back({node});
-    ASSERT_TRUE(senders_[2]->node()->SetMembers(outcomes_.size() + 1, members).ok());
-  }
-
-  bool HasArrived(GroupId group) const {
-    return absl::c_any_of(arrived_, [group](const Arrived& each) { return each.group == group; });
-  }
-  // Installs the oldest snapshot, and returns its sender.
-  NodeId InstallOne() {
-    Arrived oldest = std::move(arrived_.front());
-    arrived_.pop_front();
-    std::move(oldest.done)(absl::OkStatus());
-    return oldest.from;
-  }
-  size_t Ended() const {
-    return absl::c_count_if(outcomes_, [](const auto& each) { return each->times != 0; });
-  }
-  // Installs a snapshot every `ms`, and expects that all succeed. Returns how many have waited for
-  // their installation at most.
-  size_t InstallAll(int64_t ms, int64_t within_ms) {
-    size_t most = 0;
-    for (int64_t spent = 0; Ended() < outcomes_.size() && spent < within_ms; spent += ms) {
-      cluster_.RunFor(ms);
-      most = std::max(most, arrived_.size());
-      if (!arrived_.empty()) InstallOne();
-    }
-    for (const auto& outcome : outcomes_) {
-      EXPECT_EQ(outcome->times, 1);
-      EXPECT_EQ(outcome->status, CallStatus::kOk) << outcome->text;
-      if (HasFailure()) break;
-    }
-    return most;
-  }
-
-  struct Arrived {
-    NodeId from;
-    GroupId group;
-    ContentWriter::Done done;
-  };
-  FakeNode* receiver_ = nullptr;
-  std::map<NodeId, FakeNode*> senders_;
-  std::deque<Arrived> arrived_;
-  ContentTimeouts timeouts_;
-  int reads_ = 0;
-};
 
 TEST_F(SnapshotAdmissionTest, SendersShareThePlacesAndWaitWithoutReadingOrTimeout) {
   Open(/*senders=*/9);
@@ -266,6 +153,24 @@ TEST_F(SnapshotAdmissionTest, StepsOfAWriterCountAsProgress) {
   cluster_.RunFor(100);
 }
 
+TEST_F(SnapshotAdmissionTest, WaitingSnapshotsLeaveDescriptors) {
+  rlimit before = {};
+  ASSERT_EQ(getrlimit(RLIMIT_NOFILE, &before), 0);
+  const rlimit limit = {1024, before.rlim_max};
+  ASSERT_EQ(setrlimit(RLIMIT_NOFILE, &limit), 0);
+  Open(1);
+  Send(2, kLarge, 4);
+  cluster_.RunFor(100);
+  int sent = 0;
+  for (int fd; sent < 1100 && (fd = open("/dev/null", O_RDONLY)) >= 0; ++sent) {
+    const auto at_once = [](auto work) { std::move(work)(); };
+    Send(2, ReadDescriptor(fd, at_once, 100 << 20));
+    cluster_.RunFor(1);
+  }
+  EXPECT_EQ(setrlimit(RLIMIT_NOFILE, &before), 0);
+  EXPECT_EQ(sent, 1100);
+}
+
 SnapshotClaim ClaimOf(NodeId sender, int queue, uint64_t memory_bytes = 0) {
   SnapshotClaim claim;
   claim.sender = sender;
@@ -275,15 +180,17 @@ SnapshotClaim ClaimOf(NodeId sender, int queue, uint64_t memory_bytes = 0) {
   return claim;
 }
 
-TEST(SnapshotBudgetTest, QueuesThatKeepTheirPlacesLeavePlacesAndMemoryForAnother) {
+TEST(SnapshotBudgetTest, LateQueuesLeavePlacesAndMemoryForAnother) {
   SnapshotBudget budget(/*places=*/16, /*memory_bytes=*/128 << 20, /*queues=*/4);
   std::vector<SnapshotBudget::Place> kept;
   for (int i = 0; i < 100; ++i) {
     const SnapshotClaim claim = i % 3 == 0 ? ClaimOf(i, 0, 30 << 20) : ClaimOf(i, i % 3);
     if (auto place = budget.Take(claim, nullptr, 0)) kept.push_back(std::move(place));
   }
-  EXPECT_EQ(kept.size(), 1u + 2 + 2);
-  EXPECT_NE(budget.Take(ClaimOf(2, 3, 30 << 20), nullptr, 0), nullptr);
+  EXPECT_EQ(kept.size(), 2u + 2 + 2);
+  for (const SnapshotBudget::Place& place : kept) place->handed_ns = 0;
+  EXPECT_EQ(budget.Take(ClaimOf(2, 3, 30 << 20), nullptr, 1000 * kMs), nullptr);
+  EXPECT_NE(budget.Take(ClaimOf(2, 3, 30 << 20), nullptr, 2000 * kMs), nullptr);
 }
 
 TEST(SnapshotBudgetTest, SnapshotTakesThePlaceOfTheOneThatItEnds) {
