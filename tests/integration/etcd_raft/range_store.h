@@ -8,6 +8,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -22,7 +23,7 @@
 
 namespace hawser::etcd_raft {
 
-// An entry is "put KEY VALUE" or "split KEY GROUP". A snapshot is "BEGIN END CHILD,CHILD",
+// An entry is "put KEY VALUE" or "split KEY GROUP". A snapshot is "BEGIN END CHILD:VOTER,...",
 // followed by keys and values. Has one thread.
 class RangeStore {
  public:
@@ -39,14 +40,17 @@ class RangeStore {
     std::string begin, end;
   };
 
+  // The shards that were split off, with each node that was a member at the split.
+  using Children = std::set<std::pair<GroupId, NodeId>>;
+
   struct Shard {
     Shard(uint64_t id, const std::string& log) : raft(id, log, RaftConfig()) {}
 
     RawNode raft;
     raftpb::ConfState members;
-    Range range;                    // Has no keys while the replica is empty.
-    Range claimed;                  // That of the snapshot which the Raft has just got.
-    std::vector<GroupId> children;  // The shards that were split off.
+    Range range;    // Has no keys while the replica is empty.
+    Range claimed;  // That of the snapshot which the Raft has just got.
+    Children children;
     Done done;
     std::deque<raftpb::Entry> committed;
     uint64_t applied = 0;
@@ -105,6 +109,14 @@ class RangeStore {
     return shard;
   }
 
+  // Deletes the replica of a shard that has removed it.
+  void DeleteShard(GroupId group) {
+    deleted_.insert(group);
+    network_.RemoveGroup(group);
+    Erase(shards_.at(group).range);
+    shards_.erase(group);
+  }
+
   // Makes the shard send a snapshot in place of the entries that it has applied.
   void Compact(GroupId group) {
     Shard& shard = shards_.at(group);
@@ -155,21 +167,28 @@ class RangeStore {
     return absl::OkStatus();
   }
 
+  void Erase(const Range& range) {
+    data_.erase(data_.lower_bound(range.begin), data_.lower_bound(range.end));
+  }
+
   void TakeSnapshot(Shard& shard) {
     if (std::exchange(shard.snapshot_index, shard.applied) == shard.applied) return;
     shard.raft.CreateSnapshot(shard.applied, shard.members, DataOf(shard.range, shard.children));
   }
 
-  static std::vector<GroupId> ChildrenIn(const std::string& text) {
-    std::vector<GroupId> children;
+  static Children ChildrenIn(const std::string& text) {
     const std::vector<std::string> ids =
-        absl::StrSplit(WordsOf(text).at(2), ',', absl::SkipEmpty());
-    for (const std::string& id : ids) children.push_back(std::stoull(id));
+        absl::StrSplit(WordsOf(text).at(2), absl::ByAnyChar(",:"), absl::SkipEmpty());
+    Children children;
+    for (size_t i = 0; i < ids.size(); i += 2) {
+      children.emplace(std::stoull(ids[i]), std::stoull(ids.at(i + 1)));
+    }
     return children;
   }
 
-  std::string DataOf(const Range& range, const std::vector<GroupId>& children) const {
-    std::string text = absl::StrCat(range.begin, " ", range.end, " ", absl::StrJoin(children, ","));
+  std::string DataOf(const Range& range, const Children& children) const {
+    std::string text = absl::StrCat(range.begin, " ", range.end, " ",
+                                    absl::StrJoin(children, ",", absl::PairFormatter(":")));
     for (auto at = data_.lower_bound(range.begin); at != data_.lower_bound(range.end); ++at) {
       absl::StrAppend(&text, " ", at->first, " ", at->second);
     }
@@ -187,7 +206,7 @@ class RangeStore {
 
   void Install(GroupId group, const raftpb::Snapshot& snapshot) {
     Shard& shard = shards_.at(group);
-    data_.erase(data_.lower_bound(shard.range.begin), data_.lower_bound(shard.range.end));
+    Erase(shard.range);
     const std::vector<std::string> words = WordsOf(snapshot.data());
     for (size_t i = 3; i < words.size(); i += 2) data_[words[i]] = words.at(i + 1);
     shard.range = RangeIn(snapshot.data());
@@ -195,8 +214,8 @@ class RangeStore {
     shard.applied = snapshot.metadata().index();
     shard.committed.clear();
     shard.children = ChildrenIn(snapshot.data());
-    for (const GroupId child : shard.children) {
-      if (shards_.count(child) == 0) AddEmptyShard(child);
+    for (const auto& [child, node] : shard.children) {
+      if (node == id_ && shards_.count(child) + deleted_.count(child) == 0) AddEmptyShard(child);
     }
     network_.SetMembers(group, shard.members, shard.applied);
     std::exchange(shard.done, nullptr)(absl::OkStatus());
@@ -211,16 +230,18 @@ class RangeStore {
 
   void Split(Shard& parent, const std::string& key, GroupId group) {
     const Range range = {key, std::exchange(parent.range.end, key)};
+    for (const NodeId node : parent.members.voters()) parent.children.emplace(group, node);
+    TakeSnapshot(parent);
+    if (deleted_.count(group) != 0) return Erase(range);
     Shard& shard = StartShard(group, range, parent.members);
     if (parent.raft.Status().leader == id_) shard.raft.Campaign();
-    parent.children.push_back(group);
-    TakeSnapshot(parent);
   }
 
   const NodeId id_;
   const std::string log_prefix_;
   Network& network_;
   std::map<GroupId, Shard> shards_;
+  std::set<GroupId> deleted_;
   std::map<std::string, std::string> data_;
 };
 

@@ -191,5 +191,28 @@ TEST_F(SplitsTest, SnapshotFromBeforeASplitIsNotRefusedForEver) {
   EXPECT_TRUE(RunUntil([&] { return stores_.at(3).data() == stores_.at(1).data(); }));
 }
 
+TEST_F(SplitsTest, SnapshotOfTheParentDoesNotReviveADeletedShard) {
+  SplitWithoutNode3();
+  shard(1, kChild).is_cut_off = shard(2, kChild).is_cut_off = true;
+  stores_.at(3).DeleteShard(kChild);
+  shard(3, kParent).is_cut_off = true;
+  shard(1, kParent).raft.Propose("put b left");
+  ASSERT_TRUE(RunUntil([&] { return stores_.at(1).data().count("b") != 0; }));
+  stores_.at(1).Compact(kParent);
+  shard(3, kParent).is_cut_off = false;
+  ASSERT_TRUE(RunUntil([&] { return stores_.at(3).data() == Data{{"b", "left"}}; }));
+  EXPECT_FALSE(Has(3, kChild));
+}
+
+TEST_F(SplitsTest, LateSplitDoesNotReviveADeletedShard) {
+  shard(3, kParent).is_slow = true;
+  SplitWithoutNode3();
+  stores_.at(3).DeleteShard(kChild);
+  shard(3, kParent).is_slow = false;
+  ASSERT_TRUE(RunUntil([&] { return shard(3, kParent).range.end == "m"; }));
+  EXPECT_FALSE(Has(3, kChild));
+  EXPECT_EQ(stores_.at(3).data(), Data());
+}
+
 }  // namespace
 }  // namespace hawser::etcd_raft
