@@ -10,10 +10,10 @@
 
 namespace hawser {
 
-// Determines the priority of a message. Urgent messages are sent first, then appends, then bulk
-// messages. The messages of a group keep their order within a lane, but a message can overtake
-// those of lower lanes. The comment of LaneOfType explains why Raft tolerates this. The numbers are
-// sent on the wire and must not change.
+// Determines the priority of a message. Urgent messages are sent first, and appends and bulk
+// messages take turns. The messages of a group keep their order within a lane, but a message can
+// overtake those of other lanes. The comment of LaneOfType explains why Raft tolerates this. The
+// numbers are sent on the wire and must not change.
 enum class Lane : uint8_t { kUrgent = 0, kAppend = 1, kBulk = 2 };
 
 inline constexpr int kLaneCount = 3;

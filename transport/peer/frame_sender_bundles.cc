@@ -66,7 +66,9 @@ bool FrameSender::TakesBundles() {
 ABSL_ATTRIBUTE_NOINLINE void FrameSender::WatchBundledCommit(absl::string_view record) {
   BundleReader reader;
   if (!reader.Read(record)) return;
-  commits_->OnAppend(reader.group(), reader.message().commit, turn_->now_ns());
+  const MessageView& append = reader.message();
+  commits_->OnAppend(reader.group(), append.commit, append.index + append.entries.size(),
+                     turn_->now_ns());
 }
 
 ABSL_ATTRIBUTE_NOINLINE void FrameSender::CopySlot(Lane lane, const InFlightMessages& messages) {

@@ -42,6 +42,8 @@ class BulkPace {
   static constexpr int64_t kForgetNs = 500 * kMs;
   // The part of their rate that appends keep. Runs thus take at least a quarter of the time.
   static constexpr double kKeptRate = 0.75;
+  // About the part of their rate that is left to appends on a link that they share evenly.
+  static constexpr double kSharedRate = 0.4;
   // A pause with fewer appends has too few to compare rates.
   static constexpr uint64_t kAppendsMin = 5;
   // A run with fewer bytes has carried only occasional calls, which burden no thread or disk.
@@ -63,17 +65,17 @@ class BulkPace {
       run_ns_ = std::min(2 * run_ns_, kRunNsMax);
       // What appends lack of their kept rate during a run, they must gain during a pause.
       const double lacked = kKeptRate * rate_in_pauses_ - rate_in_runs_;
-      if (lacked > 0 && appends.messages >= kAppendsMin) {
+      // Appends that lose only the snapshot's half of the link need no pause on top of that.
+      const bool shares_link = had_share_ && rate_in_runs_ >= kSharedRate * rate_in_pauses_;
+      if (lacked > 0 && appends.messages >= kAppendsMin && !shares_link) {
         const double run_ns = kPauseNs * (1 - kKeptRate) * rate_in_pauses_ / lacked;
         run_ns_ = static_cast<int64_t>(std::min(run_ns, static_cast<double>(run_ns_)));
       }
     }
     const bool competes = appends.messages > 0 && bulk_bytes >= kRunBytesMin;
     // A short run can have left no room for any append.
-    const bool needs_pause = competes || run_ns_ < kFirstRunNs;
-    // Appends that have had about their half of the link need no pause on top of that.
-    const bool had_share = 2 * appends.bytes > bulk_bytes;
-    is_pause_ = !is_pause_ && needs_pause && !had_share;
+    is_pause_ = !is_pause_ && (competes || run_ns_ < kFirstRunNs);
+    had_share_ = 2 * appends.bytes > bulk_bytes;
   }
 
   Tally before_;              // The appends until began_ns_.
@@ -83,6 +85,7 @@ class BulkPace {
   int64_t forget_ns_ = 0;
   int64_t run_ns_ = kFirstRunNs;
   bool is_pause_ = false;
+  bool had_share_ = false;  // In the last phase, appends have had about as much as bulk messages.
   // Smoothed bytes of appends per nanosecond.
   double rate_in_runs_ = 0;
   double rate_in_pauses_ = 0;

@@ -25,15 +25,17 @@ class CommitWatch {
     if (now_ns < grown_ns_ + kRestNs) return false;
     return group == group_ || (has_entries && now_ns >= chosen_ns_ + kPatienceNs);
   }
-  // Records the commit index of an append. REQUIRES: Wants has returned true for the append.
-  void OnAppend(GroupId group, uint64_t commit, int64_t now_ns) {
+  // Records the commit index of an append, and the index of its last entry.
+  // REQUIRES: Wants has returned true for the append.
+  void OnAppend(GroupId group, uint64_t commit, uint64_t last_index, int64_t now_ns) {
     if (group != group_) {
+      if (last_index <= commit) return;  // A catch-up is no sign of writes.
       group_ = group;
       commit_ = commit;
       chosen_ns_ = now_ns;
     } else if (commit > commit_) {
       commit_ = commit;
-      grown_ns_ = now_ns;
+      chosen_ns_ = grown_ns_ = now_ns;
     }
   }
 
@@ -41,7 +43,7 @@ class CommitWatch {
   static constexpr int64_t kValidNs = 500 * kMs;
   // Appends are ignored for this time after a commit, which saves CPU time.
   static constexpr int64_t kRestNs = 100 * kMs;
-  // Another group can replace the watched one after this time.
+  // Another group can replace the watched one after this time without a commit.
   static constexpr int64_t kPatienceNs = 200 * kMs;
 
   GroupId group_ = 0;

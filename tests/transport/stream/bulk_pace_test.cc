@@ -40,8 +40,12 @@ TEST(BulkPaceTest, AppendsKeepMostOfTheirRateAndSnapshotAQuarterOfTheTime) {
   EXPECT_GT(minute.appends, 420000u);
 }
 
-TEST(BulkPaceTest, SnapshotThatOnlyTakesItsHalfOfTheLinkNeverPauses) {
-  EXPECT_EQ(Simulate(100, 200).run_ms, 60000);
+TEST(BulkPaceTest, SnapshotThatOnlyTakesItsHalfOfTheLinkSeldomPauses) {
+  EXPECT_GT(Simulate(100, 200).run_ms, 56000);
+}
+
+TEST(BulkPaceTest, FastAppendsKeepMostOfTheirRateBesideASnapshotThatSlowsTheirDisk) {
+  EXPECT_GT(Simulate(60, 500).appends, 60000u * 500 * 6 / 10);
 }
 
 TEST(BulkPaceTest, RareBulkMessagesNeverWait) { EXPECT_EQ(Simulate(1, 10, 700).run_ms, 60000); }

@@ -12,8 +12,10 @@ namespace {
 class CommitWatchTest : public ::testing::Test {
  protected:
   // Sends an append with entries, and lets a millisecond pass.
-  void Append(GroupId group, uint64_t commit) {
-    if (watch_.Wants(group, /*has_entries=*/true, now_ns_)) watch_.OnAppend(group, commit, now_ns_);
+  void Append(GroupId group, uint64_t commit, bool is_catch_up = false) {
+    if (watch_.Wants(group, /*has_entries=*/true, now_ns_)) {
+      watch_.OnAppend(group, commit, is_catch_up ? commit / 2 : commit + 1, now_ns_);
+    }
     now_ns_ += kMs;
   }
   bool SeesCommits() const { return watch_.SeesCommits(now_ns_); }
@@ -45,6 +47,14 @@ TEST_F(CommitWatchTest, IndexesOfDifferentGroupsAreNotCompared) {
   for (uint64_t ms = 0; ms < 2000; ++ms) {
     Append(1 + ms % 30, 1 + ms % 30);
     ASSERT_FALSE(SeesCommits()) << ms;
+  }
+}
+
+TEST_F(CommitWatchTest, CommitsAreSeenBesideTheCatchUpsOfIdleGroups) {
+  for (uint64_t commit = 1; commit <= 500; ++commit) {
+    for (GroupId idle = 100; idle < 119; ++idle) Append(idle, 5000, /*is_catch_up=*/true);
+    Append(7, commit);
+    ASSERT_EQ(SeesCommits(), commit > 1) << commit;
   }
 }
 
