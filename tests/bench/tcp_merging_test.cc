@@ -38,8 +38,9 @@ class MessageRunTest : public testing::Test {
     const auto send = [&sent](const raftpb::Message* message) {
       if (message == nullptr) return;
       std::string& text = sent.emplace_back(absl::StrCat(message->index(), "/", message->commit()));
-      for (const raftpb::Entry& each : message->entries())
+      for (const raftpb::Entry& each : message->entries()) {
         absl::StrAppend(&text, " ", each.index());
+      }
     };
     MessageRun run;
     for (raftpb::Message& message : messages_) send(run.Add(&message));

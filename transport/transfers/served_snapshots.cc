@@ -119,8 +119,10 @@ void TransferTable::RefuseEarlierOffers(const ServedTransfer::Snapshot& later) {
 }
 
 void TransferTable::OnAnswer(const ServedKey& key, const absl::Status& answer) {
-  auto waiting = opening_.extract(key);
-  if (waiting.empty()) return;
+  const auto found = opening_.find(key);
+  // A faulty peer can have used the id again for a call.
+  if (found == opening_.end() || found->second.snapshot.place == nullptr) return;
+  auto waiting = opening_.extract(found);
   if (!answer.ok()) return RefuseSnapshot(answer, std::move(waiting.mapped()));
   waiting.mapped().snapshot.place->handed_ns = kNever;
   BeginSnapshot(key, std::move(waiting.mapped()));

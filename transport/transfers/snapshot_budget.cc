@@ -97,13 +97,20 @@ bool SnapshotBudget::HasPlace(Pool pool, const SnapshotClaim& claim, const Place
   auto used = static_cast<size_t>(absl::c_count_if(taken_, [&](const Taken& each) {
     return each.pool == pool && each.claim.queue == claim.queue && each.place.lock() != replaced;
   }));
-  if (replaced == nullptr)
+  if (replaced == nullptr) {
     used += WaitersBefore(pool, claim, now_ns) + PlacesOf(KeyOf(claim, pool));
+  }
   const size_t places = pool == Pool::kCommon ? places_ - places_ / 4 * 2 : places_ / 4;
   return used < std::max<size_t>(places / static_cast<size_t>(queues_), 1);
 }
 
 size_t SnapshotBudget::WaitersBefore(Pool pool, const SnapshotClaim& claim, int64_t now_ns) const {
+  // The waiters before it can be waiting for the memory that is kept for it.
+  const auto kept = memory_waiters_.find(pool);
+  if (kept != memory_waiters_.end() && kept->second.due_ns <= now_ns &&
+      IsSameTransfer(kept->second.claim, claim)) {
+    return 0;
+  }
   const WaiterKey own_key = KeyOf(claim, pool);
   const auto own = waiters_.find(own_key);
   const auto own_rank =

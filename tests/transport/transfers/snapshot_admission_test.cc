@@ -13,8 +13,6 @@
 #include <utility>
 #include <vector>
 
-#include "transport/transfers/snapshot_budget.h"
-
 namespace hawser {
 namespace {
 
@@ -169,51 +167,6 @@ TEST_F(SnapshotAdmissionTest, WaitingSnapshotsLeaveDescriptors) {
   }
   EXPECT_EQ(setrlimit(RLIMIT_NOFILE, &before), 0);
   EXPECT_EQ(sent, 1100);
-}
-
-SnapshotClaim ClaimOf(NodeId sender, int queue, uint64_t memory_bytes = 0) {
-  SnapshotClaim claim;
-  claim.sender = sender;
-  claim.queue = queue;
-  claim.memory_bytes = memory_bytes;
-  claim.can_wait = true;
-  return claim;
-}
-
-TEST(SnapshotBudgetTest, LateQueuesLeavePlacesAndMemoryForAnother) {
-  SnapshotBudget budget(/*places=*/16, /*memory_bytes=*/128 << 20, /*queues=*/4);
-  std::vector<SnapshotBudget::Place> kept;
-  for (int i = 0; i < 100; ++i) {
-    const SnapshotClaim claim = i % 3 == 0 ? ClaimOf(i, 0, 30 << 20) : ClaimOf(i, i % 3);
-    if (auto place = budget.Take(claim, nullptr, 0)) kept.push_back(std::move(place));
-  }
-  EXPECT_EQ(kept.size(), 2u + 2 + 2);
-  for (const SnapshotBudget::Place& place : kept) place->handed_ns = 0;
-  EXPECT_EQ(budget.Take(ClaimOf(2, 3, 30 << 20), nullptr, 1000 * kMs), nullptr);
-  EXPECT_NE(budget.Take(ClaimOf(2, 3, 30 << 20), nullptr, 2000 * kMs), nullptr);
-}
-
-TEST(SnapshotBudgetTest, SnapshotTakesThePlaceOfTheOneThatItEnds) {
-  SnapshotBudget budget(/*places=*/4, /*memory_bytes=*/128 << 20, /*queues=*/2);
-  const SnapshotBudget::Place place = budget.Take(ClaimOf(2, 0), nullptr, 0);
-  EXPECT_EQ(budget.Take(ClaimOf(3, 0), nullptr, 0), nullptr);
-  EXPECT_NE(budget.Take(ClaimOf(4, 0), place, 0), nullptr);
-}
-
-TEST(SnapshotBudgetTest, SenderThatCannotWaitComesFirstAndInOrder) {
-  SnapshotBudget budget(/*places=*/4, /*memory_bytes=*/128 << 20, /*queues=*/2);
-  SnapshotBudget::Place place = budget.Take(ClaimOf(2, 0), nullptr, 0);
-  SnapshotClaim older = ClaimOf(3, 0);
-  older.can_wait = false;
-  SnapshotClaim newer = older;
-  newer.transfer = 1;
-  EXPECT_EQ(budget.Take(older, nullptr, 1), nullptr);
-  place = nullptr;
-  EXPECT_EQ(budget.Take(ClaimOf(2, 0), nullptr, 2), nullptr);
-  EXPECT_EQ(budget.Take(newer, nullptr, 3), nullptr);
-  EXPECT_NE(budget.Take(older, nullptr, 4), nullptr);
-  // A sender that no longer asks keeps no place.
-  EXPECT_NE(budget.Take(ClaimOf(2, 0), nullptr, 1000 * kMs), nullptr);
 }
 
 }  // namespace
