@@ -80,7 +80,7 @@ class NodeEventsTest : public testing::Test {
     return view;
   }
 
-  void Receive(GroupId group, MessageType type, NodeId from, std::string context = "") {
+  void Receive(GroupId group, MessageType type, NodeId from, const std::string& context = "") {
     MessageView view = ViewOf(type, from);
     view.context = context;
     Lease lease = CopyToBlock(&view);

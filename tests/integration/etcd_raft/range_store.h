@@ -80,7 +80,7 @@ class RangeStore {
     raft.accept_snapshot = [this, group](const raftpb::Message& snap, uint64_t /*bytes*/) {
       return CheckOverlap(group, RangeIn(snap.context()));
     };
-    raft.step_snapshot = [this, group, &shard](raftpb::Message snap, std::string, Done done) {
+    raft.step_snapshot = [this, group, &shard](const raftpb::Message& snap, auto&&, Done done) {
       const Range range = RangeIn(snap.context());
       const absl::Status status = CheckOverlap(group, range);
       if (!status.ok()) return std::move(done)(status);

@@ -12,9 +12,9 @@ namespace {
 class CommitWatchTest : public ::testing::Test {
  protected:
   // Sends an append with entries, and lets a millisecond pass.
-  void Append(GroupId group, uint64_t commit, bool is_catch_up = false) {
+  void Append(GroupId group, uint64_t commit, bool is_committed = false) {
     if (watch_.Wants(group, /*has_entries=*/true, now_ns_)) {
-      watch_.OnAppend(group, commit, is_catch_up ? commit / 2 : commit + 1, now_ns_);
+      watch_.OnAppend(group, commit, is_committed ? commit / 2 : commit + 1, now_ns_);
     }
     now_ns_ += kMs;
   }
@@ -52,7 +52,7 @@ TEST_F(CommitWatchTest, IndexesOfDifferentGroupsAreNotCompared) {
 
 TEST_F(CommitWatchTest, CommitsAreSeenBesideTheCatchUpsOfIdleGroups) {
   for (uint64_t commit = 1; commit <= 500; ++commit) {
-    for (GroupId idle = 100; idle < 119; ++idle) Append(idle, 5000, /*is_catch_up=*/true);
+    for (GroupId idle = 100; idle < 119; ++idle) Append(idle, 5000, /*is_committed=*/true);
     Append(7, commit);
     ASSERT_EQ(SeesCommits(), commit > 1) << commit;
   }
@@ -62,7 +62,7 @@ TEST_F(CommitWatchTest, CommitsAreSeenIfEachGroupWritesOnlyOnce) {
   for (GroupId group = 1; group <= 2000; ++group) {
     Append(group, 5);
     if (group <= 10) continue;
-    Append(group - 10, 6);
+    Append(group - 10, 6, /*is_committed=*/true);
     ASSERT_TRUE(SeesCommits()) << group;
   }
 }

@@ -49,9 +49,10 @@ class SnapshotAdmissionTest : public TransferTest {
     options.memory_bytes_max = 256 << 20;
     receiver_ = cluster_.Add(options);
     receiver_->raft.on_snapshot = [this](NodeId from, GroupId group, const MessageView&) {
-      return WriteMemory(1 << 30, [this, from, group](std::string, ContentWriter::Done done) {
-        arrived_.push_back({from, group, std::move(done)});
-      });
+      return WriteMemory(1 << 30,
+                         [this, from, group](const std::string&, ContentWriter::Done done) {
+                           arrived_.push_back({from, group, std::move(done)});
+                         });
     };
     if (gate_ != nullptr) receiver_->node()->SetSnapshotGate(gate_);
     receiver_->Start();

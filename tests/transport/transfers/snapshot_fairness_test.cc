@@ -144,10 +144,11 @@ class OvertakingSnapshotTest : public SnapshotFairnessTest {
   // Cuts the link when the header of `later` has arrived, and no response has.
   void ExpectOnlyTheIndex200(const TransferOutcome* later) {
     receiver_->raft.on_snapshot = [this](NodeId, GroupId, const MessageView& snap) {
-      return WriteMemory(100, [this, index = snap.index](std::string, ContentWriter::Done done) {
-        indexes_.push_back(index);
-        std::move(done)(absl::OkStatus());
-      });
+      return WriteMemory(100,
+                         [this, index = snap.index](const std::string&, ContentWriter::Done done) {
+                           indexes_.push_back(index);
+                           std::move(done)(absl::OkStatus());
+                         });
     };
     cluster_.RunFor(30);
     cluster_.network.Cut(FakeAddress(1), FakeAddress(2));
