@@ -102,9 +102,12 @@ uint64_t ContainerMemoryBytes(const std::string& root) {
 }
 
 uint64_t ContainerFreeBytes(uint64_t bytes_max, const std::string& root) {
-  // MemAvailable would take the cache of ZFS for used memory.
-  const uint64_t used = 1024 * SumInFile(root + "/proc/meminfo", {"AnonPages:", "Shmem:"});
-  uint64_t bytes = std::min(bytes_max, Remainder(MachineBytes(), used));
+  // MemAvailable would take the cache of ZFS for used memory. Both figures must come from one
+  // source, because a sandbox can report its own size in one and the machine's usage in another.
+  const std::string meminfo = root + "/proc/meminfo";
+  const uint64_t used = 1024 * SumInFile(meminfo, {"AnonPages:", "Shmem:"});
+  const uint64_t total = 1024 * SumInFile(meminfo, {"MemTotal:"});
+  uint64_t bytes = std::min(bytes_max, Remainder(total != 0 ? total : MachineBytes(), used));
   for (const MemoryCgroup& each : LimitedCgroups(root)) {
     if (!each.only_throttles) bytes = CgroupFreeBytes(each, bytes);
   }

@@ -127,5 +127,10 @@ TEST_F(ContainerMemoryTest, ProcessesAndTmpfsUseTheMemoryOfTheMachine) {
   ExpectFree(Bytes() - uint64_t{3000} * 1024);
 }
 
+TEST_F(ContainerMemoryTest, UsageIsComparedWithTheTotalOfTheSameFile) {
+  Write("proc/meminfo", "MemTotal:   9000000000 kB\nAnonPages:   8000000000 kB\n");
+  ExpectFree(uint64_t{1000000000} * 1024);
+}
+
 }  // namespace
 }  // namespace hawser
