@@ -142,7 +142,8 @@ bool SnapshotBudget::HasMemory(Pool pool, const SnapshotClaim& claim, const Plac
   const auto kept = memory_waiters_.find(pool);
   if (replaced == nullptr && kept != memory_waiters_.end()) {
     const MemoryWaiter& waiter = kept->second;
-    const bool comes_first = waiter.due_ns <= now_ns && !IsSameTransfer(waiter.claim, claim);
+    const bool comes_first = waiter.due_ns <= now_ns && !IsSameTransfer(waiter.claim, claim) &&
+                             HasPlace(pool, waiter.claim, /*replaced=*/nullptr, now_ns);
     if (comes_first && Competes(waiter.claim, claim, now_ns)) used += CountedBytes(waiter.claim);
   }
   // A snapshot above the limit is received alone.

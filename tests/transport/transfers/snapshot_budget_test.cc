@@ -58,6 +58,21 @@ TEST(SnapshotBudgetTest, SenderThatCannotWaitComesFirstAndInOrder) {
   EXPECT_NE(budget.Take(ClaimOf(2, 0), nullptr, 1000 * kMs), nullptr);
 }
 
+TEST(SnapshotBudgetTest, NoMemoryIsKeptForASnapshotThatHasNoPlace) {
+  SnapshotBudget budget(/*places=*/16, /*memory_bytes=*/64 << 20, /*queues=*/4);
+  SnapshotBudget::Place memory = budget.Take(ClaimOf(2, 1, 20 << 20), nullptr, 0);
+  SnapshotClaim large = ClaimOf(3, 0, 31 << 20);
+  large.transfer = 1;
+  ASSERT_EQ(budget.Take(large, nullptr, 0), nullptr);
+  const SnapshotBudget::Place file = budget.Take(ClaimOf(3, 0), nullptr, 0);
+  ASSERT_NE(file, nullptr);
+  memory = nullptr;
+  for (int64_t ms = 100; ms < 3000; ms += 100) {
+    ASSERT_EQ(budget.Take(large, nullptr, ms * kMs), nullptr);
+  }
+  EXPECT_NE(budget.Take(ClaimOf(4, 2, 2 << 20), nullptr, 3000 * kMs), nullptr);
+}
+
 // Returns how many of 60 random snapshots find no place in ten minutes. All ask ten times a second.
 size_t CountStarved(uint32_t seed) {
   struct Snapshot {
