@@ -36,6 +36,7 @@ class RangeStore {
 
   struct Range {
     bool Overlaps(const Range& other) const { return begin < other.end && other.begin < end; }
+    bool Contains(const std::string& key) const { return begin <= key && key < end; }
 
     std::string begin, end;
   };
@@ -90,6 +91,10 @@ class RangeStore {
     };
     HAWSER_CHECK(network_.AddGroup(group, /*thread=*/0, std::move(raft)).ok());
     return shard;
+  }
+
+  void OnUnknownReplica(GroupId group) {
+    if (deleted_.count(group) == 0) AddEmptyShard(group);
   }
 
   // Starts the replica of a new shard, whose keys this node has.
@@ -224,17 +229,23 @@ class RangeStore {
   void Apply(Shard& shard, const raftpb::Entry& entry) {
     shard.applied = entry.index();
     const std::vector<std::string> words = WordsOf(entry.data());
-    if (words[0] == "put") data_[words.at(1)] = words.at(2);
+    if (words[0] == "put" && shard.range.Contains(words.at(1))) data_[words[1]] = words.at(2);
     if (words[0] == "split") Split(shard, words.at(1), std::stoull(words.at(2)));
   }
 
   void Split(Shard& parent, const std::string& key, GroupId group) {
+    if (key <= parent.range.begin || key >= parent.range.end) return;
     const Range range = {key, std::exchange(parent.range.end, key)};
-    for (const NodeId node : parent.members.voters()) parent.children.emplace(group, node);
+    for (const auto* voters : {&parent.members.voters(), &parent.members.voters_outgoing()}) {
+      for (const uint64_t voter : *voters) parent.children.emplace(group, voter);
+    }
+    if (deleted_.count(group) != 0) {
+      Erase(range);
+    } else {
+      Shard& shard = StartShard(group, range, parent.members);
+      if (parent.raft.Status().leader == id_) shard.raft.Campaign();
+    }
     TakeSnapshot(parent);
-    if (deleted_.count(group) != 0) return Erase(range);
-    Shard& shard = StartShard(group, range, parent.members);
-    if (parent.raft.Status().leader == id_) shard.raft.Campaign();
   }
 
   const NodeId id_;

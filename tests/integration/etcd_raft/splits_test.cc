@@ -31,7 +31,7 @@ class SplitsTest : public testing::Test {
     for (const NodeId id : members.voters()) {
       RangeStore::Network::Settings settings;
       settings.on_unknown_replica = [this, id](GroupId group, NodeId, const raftpb::Message&) {
-        if (id != down_) stores_.at(id).AddEmptyShard(group);
+        if (id != down_) stores_.at(id).OnUnknownReplica(group);
       };
       RangeStore::Network* const network = &networks_.try_emplace(id, settings).first->second;
       ASSERT_TRUE(CreateInProcess(networks_, id).ok());
@@ -202,6 +202,18 @@ TEST_F(SplitsTest, SnapshotOfTheParentDoesNotReviveADeletedShard) {
   shard(3, kParent).is_cut_off = false;
   ASSERT_TRUE(RunUntil([&] { return stores_.at(3).data() == Data{{"b", "left"}}; }));
   EXPECT_FALSE(Has(3, kChild));
+}
+
+TEST_F(SplitsTest, SplitsAndWritesOutsideTheParentsRangeChangeNothing) {
+  SplitWithoutNode3();
+  for (const char* entry : {"split m 2", "split t 3", "put x late", "put b left"}) {
+    shard(1, kParent).raft.Propose(entry);
+  }
+  const Data expected = {{"b", "left"}, {"x", "new"}};
+  ASSERT_TRUE(RunUntil([&] { return stores_.at(3).data() == expected; }));
+  EXPECT_EQ(shard(3, kParent).range.end, "m");
+  EXPECT_EQ(shard(3, kChild).range.end, "z");
+  EXPECT_FALSE(Has(3, 3));
 }
 
 TEST_F(SplitsTest, LateSplitDoesNotReviveADeletedShard) {
