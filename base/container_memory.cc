@@ -107,7 +107,8 @@ uint64_t ContainerFreeBytes(uint64_t bytes_max, const std::string& root) {
   const std::string meminfo = root + "/proc/meminfo";
   const uint64_t used = 1024 * SumInFile(meminfo, {"AnonPages:", "Shmem:"});
   const uint64_t total = 1024 * SumInFile(meminfo, {"MemTotal:"});
-  uint64_t bytes = std::min(bytes_max, Remainder(total != 0 ? total : MachineBytes(), used));
+  uint64_t bytes =
+      std::min({bytes_max, MachineBytes(), Remainder(total != 0 ? total : MachineBytes(), used)});
   for (const MemoryCgroup& each : LimitedCgroups(root)) {
     if (!each.only_throttles) bytes = CgroupFreeBytes(each, bytes);
   }

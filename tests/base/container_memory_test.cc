@@ -128,8 +128,8 @@ TEST_F(ContainerMemoryTest, ProcessesAndTmpfsUseTheMemoryOfTheMachine) {
 }
 
 TEST_F(ContainerMemoryTest, UsageIsComparedWithTheTotalOfTheSameFile) {
-  Write("proc/meminfo", "MemTotal:   9000000000 kB\nAnonPages:   8000000000 kB\n");
-  ExpectFree(uint64_t{1000000000} * 1024);
+  Write("proc/meminfo", "MemTotal:   9000000000 kB\nAnonPages:   8999999000 kB\n");
+  ExpectFree(uint64_t{1000} * 1024);
 }
 
 }  // namespace
