@@ -77,6 +77,8 @@ void SnapshotBudget::Wait(Pool pool, const SnapshotClaim& claim, bool lacks_only
     if (lacks_only_memory) memory_waiters_[pool] = {waiter, claim};
   } else if (IsSameTransfer(kept->second.claim, claim)) {
     kept->second.asked_ns = now_ns;
+  } else if (lacks_only_memory && !HasPlace(pool, kept->second.claim, nullptr, now_ns)) {
+    kept->second = {waiter, claim};
   }
 }
 
@@ -132,19 +134,22 @@ size_t SnapshotBudget::PlacesOf(const WaiterKey& key) const {
 
 bool SnapshotBudget::HasMemory(Pool pool, const SnapshotClaim& claim, const Place& replaced,
                                int64_t now_ns) const {
-  if (CountedBytes(claim) == 0) return true;
   uint64_t used = 0;
+  const auto kept = memory_waiters_.find(pool);
+  if (replaced == nullptr && kept != memory_waiters_.end() && kept->second.due_ns <= now_ns &&
+      !IsSameTransfer(kept->second.claim, claim)) {
+    const SnapshotClaim& first = kept->second.claim;
+    // Its sender's other snapshots would take its place, and so end its claim to the memory.
+    if (KeyOf(first, pool) == KeyOf(claim, pool)) return false;
+    if (Competes(first, claim, now_ns) && HasPlace(pool, first, /*replaced=*/nullptr, now_ns)) {
+      used = CountedBytes(first);
+    }
+  }
+  if (CountedBytes(claim) == 0) return true;
   for (const Taken& each : taken_) {
     if (each.pool == pool && each.place.lock() != replaced && Competes(each.claim, claim, now_ns)) {
       used += CountedBytes(each.claim);
     }
-  }
-  const auto kept = memory_waiters_.find(pool);
-  if (replaced == nullptr && kept != memory_waiters_.end()) {
-    const MemoryWaiter& waiter = kept->second;
-    const bool comes_first = waiter.due_ns <= now_ns && !IsSameTransfer(waiter.claim, claim) &&
-                             HasPlace(pool, waiter.claim, /*replaced=*/nullptr, now_ns);
-    if (comes_first && Competes(waiter.claim, claim, now_ns)) used += CountedBytes(waiter.claim);
   }
   // A snapshot above the limit is received alone.
   return used == 0 || used + CountedBytes(claim) <= pool_bytes_;

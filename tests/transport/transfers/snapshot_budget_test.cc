@@ -73,6 +73,20 @@ TEST(SnapshotBudgetTest, NoMemoryIsKeptForASnapshotThatHasNoPlace) {
   EXPECT_NE(budget.Take(ClaimOf(4, 2, 2 << 20), nullptr, 3000 * kMs), nullptr);
 }
 
+TEST(SnapshotBudgetTest, SnapshotThatWaitsForMemoryDoesNotLoseItsPlaceToItsSendersFiles) {
+  SnapshotBudget budget(/*places=*/16, /*memory_bytes=*/64 << 20, /*queues=*/4);
+  SnapshotBudget::Place memory = budget.Take(ClaimOf(2, 1, 20 << 20), nullptr, 0);
+  SnapshotClaim large = ClaimOf(3, 0, 31 << 20);
+  large.transfer = 1;
+  for (int64_t ms = 0; ms < 3000; ms += 100) {
+    ASSERT_EQ(budget.Take(large, nullptr, ms * kMs), nullptr);
+  }
+  EXPECT_EQ(budget.Take(ClaimOf(3, 0), nullptr, 3000 * kMs), nullptr);
+  memory = nullptr;
+  EXPECT_EQ(budget.Take(ClaimOf(2, 1, 20 << 20), nullptr, 3000 * kMs), nullptr);
+  EXPECT_NE(budget.Take(large, nullptr, 3000 * kMs), nullptr);
+}
+
 // Returns how many of 60 random snapshots find no place in ten minutes. All ask ten times a second.
 size_t CountStarved(uint32_t seed) {
   struct Snapshot {
