@@ -25,12 +25,14 @@ VARIABLES = {"MALLOC_ARENA_MAX": "1"}
 
 
 def resources_of(member: Member) -> Resources:
-    tasks, = member.request("trim")
+    # Go never ends a thread, and starts more on a busy machine. A blocked one counts as a task.
+    tasks, *threads_of_go = member.request("trim")
     process = Path("/proc", str(member.pid))
     status = dict(line.split(":", 1) for line in (process / "status").read_text().splitlines())
     directories = [member.temporary, *member.directory.glob("*/*.hawser")]
     return Resources(
-        descriptors=len(os.listdir(process / "fd")), threads=int(status["Threads"]), tasks=tasks,
+        descriptors=len(os.listdir(process / "fd")),
+        threads=int(status["Threads"]) - sum(threads_of_go), tasks=tasks,
         memory_mib=int(status["RssAnon"].split()[0]) >> 10,
         files=sum(len(files) for each in directories for _, _, files in os.walk(each)))
 

@@ -221,7 +221,8 @@ func execute(m member, command string, arguments []string) ([]uint64, error) {
 			pool.closeIdleConnections()
 		}
 		debug.FreeOSMemory()
-		return []uint64{uint64(runtime.NumGoroutine())}, nil
+		threads, _ := runtime.ThreadCreateProfile(nil)
+		return []uint64{uint64(runtime.NumGoroutine()), uint64(threads)}, nil
 	}
 	return nil, errUnsupported
 }
