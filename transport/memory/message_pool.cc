@@ -66,7 +66,7 @@ void* MessagePool::Allocate(int size_class) {
                                               : AllocateBlock(BytesOf(size_class));
 }
 
-void MessagePool::Free(QueuedMessage* message) {
+[[gnu::noinline]] void MessagePool::Free(QueuedMessage* message) {
   const int size_class = message->size_class;
   if (size_class < SlabAllocator::kClasses) return slabs_.Free(message, size_class);
   FreeBlock(message, BytesOf(size_class));

@@ -295,9 +295,11 @@ void Core::Cancel(CallId call) {
   ReleaseAndSend();
   // The functions of Holds can send messages with Holds without end. The next turn continues.
   if (ABSL_PREDICT_FALSE(has_due_holds())) ReleaseAndSend();
-  if (ABSL_PREDICT_FALSE(!removed_.empty())) removed_.clear();
+  if (ABSL_PREDICT_FALSE(!removed_.empty())) DeleteRemoved();
   shared_.messages->ShareReleased();
 }
+
+ABSL_ATTRIBUTE_NOINLINE void Core::DeleteRemoved() { removed_.clear(); }
 
 inline void Core::ReleaseAndSend() {
   if (has_due_holds()) shared_.ReleaseHolds();

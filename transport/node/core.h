@@ -199,6 +199,7 @@ class Core {
   void SetWatchdog(int64_t due_ns);
   // Releases the Holds that are due, and lets the peers send.
   void ReleaseAndSend();
+  void DeleteRemoved();
   // Frees the memory that a burst has left.
   void TrimMemory();
   void EndProvisional();

@@ -225,7 +225,7 @@ const SlotState* FollowerLogs::Slot(Table table, GroupId group) const {
   return forgotten->slots[table] == std::pair(slot->term, slot->index) ? nullptr : slot;
 }
 
-bool FollowerLogs::IsConfirmationForgotten(GroupId group) const {
+[[gnu::noinline]] bool FollowerLogs::IsConfirmationForgotten(GroupId group) const {
   const Forgotten* const forgotten = forgotten_.Find(group);
   const SlotState* const slot = forgotten == nullptr ? nullptr : AnySlot(kReceivedUrgent, group);
   return slot != nullptr && (slot->index != 0 || slot->rejected) &&

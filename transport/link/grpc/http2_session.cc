@@ -125,7 +125,7 @@ void DataStreams::SendStream(Stream* stream) {
   }
 }
 
-void DataStreams::SendWindowUpdate(int32_t stream, Windows* windows) {
+[[gnu::noinline]] void DataStreams::SendWindowUpdate(int32_t stream, Windows* windows) {
   char frame[Http2FrameHead::kBytes + kIncrementBytes];
   Http2FrameHead{kIncrementBytes, NGHTTP2_WINDOW_UPDATE, 0, stream}.Write(frame);
   StoreBig32(static_cast<uint32_t>(windows->received), frame + Http2FrameHead::kBytes);

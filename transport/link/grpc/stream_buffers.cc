@@ -56,11 +56,12 @@ ABSL_ATTRIBUTE_HOT void SendMemory::Free(char* data) {
 
 ABSL_ATTRIBUTE_HOT Hold SendMemory::Keep(char* data) {
   ++BlockOf(data)->holds;
-  const auto release = [](void* argument) ABSL_ATTRIBUTE_HOT {
-    char* const kept = static_cast<char*>(argument);
-    BlockOf(kept)->memory->Free(kept);
-  };
-  return {release, data};
+  return {&Release, data};
+}
+
+ABSL_ATTRIBUTE_HOT void SendMemory::Release(void* data) {
+  char* const kept = static_cast<char*>(data);
+  BlockOf(kept)->memory->Free(kept);
 }
 
 ABSL_ATTRIBUTE_HOT void OutputQueue::Push(const OutputSegment& segment) {
