@@ -14,6 +14,16 @@
 namespace hawser::libraft {
 namespace {
 
+// Announces no size, so the transport leaves it to the adapter to limit the memory.
+class UnannouncedReader final : public ContentReader {
+ public:
+  explicit UnannouncedReader(absl::string_view data) : memory_(ReadMemory(data, {})) {}
+  void Read(Done done) override { memory_->Read(std::move(done)); }
+
+ private:
+  const std::unique_ptr<ContentReader> memory_;
+};
+
 // Server 1 has the term 5 and a clock that the test sets.
 class RaftIoSnapshotTest : public ScriptedServerTest {
  protected:
@@ -31,6 +41,7 @@ class RaftIoSnapshotTest : public ScriptedServerTest {
       });
     };
     options_.transport.memory_bytes_max = 16 << 20;
+    options_.transport.incoming_snapshots_max = 32;  // Eight of one sender.
     Start();
     server_.current_term = 5;
     io_.time = [](raft_io* io) { return static_cast<RaftIoSnapshotTest*>(Of(io))->now_ms_; };
@@ -54,8 +65,8 @@ class RaftIoSnapshotTest : public ScriptedServerTest {
     ASSERT_TRUE(ViewOfRaftMessage(2, Snapshot(last_index, term), 0, &parts, &view).ok());
     parts.snapshot.data = {};
     result_.reset();
-    peer_->SendSnapshot(1, 0, view, ReadMemory(data_, {}), absl::InfiniteFuture(),
-                        [this](const CallResult& result) {
+    peer_->SendSnapshot(1, 0, view, std::make_unique<UnannouncedReader>(data_),
+                        absl::InfiniteFuture(), [this](const CallResult& result) {
                           result_ =
                               result.status == CallStatus::kOk ? "ok" : std::string(result.text);
                         });

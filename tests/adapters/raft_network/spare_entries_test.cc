@@ -249,7 +249,7 @@ TEST_F(SpareExtraTest, MemoryOfALargeFurtherFieldDoesNotStay) {
 
 TEST_F(SpareExtraTest, ManyFurtherFieldsEndTheUseOfTheEntries) {
   odd_ports::DefaultContext append = AppendOf(1, 100);
-  append.mutable_entries(0)->set_extra(std::string(1000, 'x'));
+  append.mutable_entries(0)->set_extra(std::string(1100, 'x'));  // Passes the limit every 27 times.
   int renewals = 0;
   for (int i = 0; i < 100; ++i) {
     Carry(append, [](const odd_ports::DefaultContext&) {});
