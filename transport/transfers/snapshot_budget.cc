@@ -16,7 +16,7 @@ constexpr int64_t kSenderPatienceNs = 2000 * kMs;
 constexpr int64_t kWaiterSilentNsMax = 600 * kMs;
 constexpr size_t kWaitersMax = 4096;
 // A thread is late if a snapshot has waited this long for its answer or its installation.
-constexpr int64_t kLateNs = 2000 * kMs;
+constexpr int64_t kLatePlaceNs = 2000 * kMs;
 
 // Limits an announced size, so that sums cannot overflow.
 uint64_t CountedBytes(const SnapshotClaim& claim) {
@@ -160,7 +160,7 @@ bool SnapshotBudget::Competes(const SnapshotClaim& other, const SnapshotClaim& c
   return other.queue == claim.queue || absl::c_none_of(taken_, [&](const Taken& each) {
            const Place place = each.place.lock();
            return each.claim.queue == other.queue && place != nullptr &&
-                  place->handed_ns <= now_ns - kLateNs;
+                  place->handed_ns <= now_ns - kLatePlaceNs;
          });
 }
 
