@@ -38,7 +38,7 @@ class SessionReleaseTest : public ::testing::TestWithParam<bool> {
     ASSERT_TRUE(RunUntil([&] { return pair_->raw.closed != CloseReason::kNone; }));
     EXPECT_STREQ(CloseReasonName(pair_->raw.closed), "version_mismatch");
     const std::string text = "node 1 is too old for node 2: it lacks the features " + missing +
-                             "; upgrade all nodes to Hawser 0.3.5 first";
+                             "; upgrade all nodes to Hawser 0.4.0 first";
     EXPECT_EQ(pair_->raw.closed_text, text);
     EXPECT_FALSE(Has(FrameType::kFence));
     EXPECT_TRUE(RunUntil([&] { return pair_->log.find(text) != std::string::npos; })) << pair_->log;
@@ -48,19 +48,19 @@ class SessionReleaseTest : public ::testing::TestWithParam<bool> {
     SCOPED_TRACE(features);
     Greet(features);
     ASSERT_TRUE(RunUntil([&] { return Has(FrameType::kHello); }));
-    // Hawser 0.3.5 refuses a HELLO that requires a feature of one kind of link.
+    // Hawser 0.4.0 refuses a HELLO that requires a feature of one kind of link.
     Hello hello;
     ASSERT_EQ(DecodeHello(pair_->raw.Find(FrameType::kHello)->body, &hello), CloseReason::kNone);
     EXPECT_EQ(hello.features_required, 0u);
-    EXPECT_EQ(hello.features & kFeaturesOf035, kFeaturesOf035);
+    EXPECT_EQ(hello.features & kFeaturesOf040, kFeaturesOf040);
     pair_->raw.SendFence();
     ASSERT_TRUE(RunUntil([&] { return Has(FrameType::kFence); }));
     pair_->raw.SendStart();
     EXPECT_TRUE(RunUntil([&] { return pair_->node->Describe(1).state == PeerState::kUp; }));
   }
 
-  // What Hawser 0.3.5 offers with link_policy=grpc.
-  static constexpr uint64_t kFeaturesOf035 = 0x4698;
+  // What Hawser 0.4.0 offers on each gRPC link.
+  static constexpr uint64_t kFeaturesOf040 = 0x14698;
 
  private:
   struct Pair {
@@ -84,23 +84,28 @@ class SessionReleaseTest : public ::testing::TestWithParam<bool> {
   std::optional<Pair> pair_;
 };
 
-TEST_P(SessionReleaseTest, ReleasesUpTo033AreRefusedWithTheStepThatUpgradesThem) {
+TEST_P(SessionReleaseTest, ReleasesBefore040AreRefusedWithTheStepThatUpgradesThem) {
   ExpectRefused(0x18, "0x4280");   // 0.1.0
   ExpectRefused(0x98, "0x4200");   // 0.1.1
   ExpectRefused(0x298, "0x4000");  // 0.2.0
   ExpectRefused(0x298 | kFeatureElections, "0x4800");
-  ExpectRefused(0x698, "0x4000");  // 0.3.0 to 0.3.3
+  ExpectRefused(0x698, "0x14000");   // 0.3.0 to 0.3.3
+  ExpectRefused(0x4698, "0x10000");  // 0.3.5
 }
 
-TEST_P(SessionReleaseTest, Release035IsAccepted) {
-  ExpectAccepted(kFeaturesOf035);
-  ExpectAccepted(kFeaturesOf035 | kFeatureChecksum | kFeatureRdmaOnly | kFeatureCompression |
+TEST_P(SessionReleaseTest, Release040IsAccepted) {
+  ExpectAccepted(kFeaturesOf040);
+  ExpectAccepted(kFeaturesOf040 | kFeatureChecksum | kFeatureRdmaOnly | kFeatureCompression |
                  kFeatureHistory | kFeatureElections | kFeatureLastingReports);
 }
 
 TEST_P(SessionReleaseTest, ThirdPartyPeerWithoutCallsIsAccepted) {
   ExpectAccepted(0);
   ExpectAccepted(kFeaturePredicted);
+}
+
+TEST_P(SessionReleaseTest, ThirdPartyPeerThatCannotResumeNeedsNoWrappingFragments) {
+  ExpectAccepted(kFeaturesOffered | kFeatureRdmaNotices);
 }
 
 INSTANTIATE_TEST_SUITE_P(AcceptedAndDialed, SessionReleaseTest, ::testing::Bool());

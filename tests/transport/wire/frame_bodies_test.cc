@@ -97,13 +97,6 @@ TEST(FrameBodiesTest, EveryFieldOfTheExchangeOfATicketArrives) {
   EXPECT_EQ(refused.refusal.reason, CloseReason::kNotBuilt);
 }
 
-// Without this field, Hawser 0.3.5 issues no ticket for an encrypted link.
-TEST(FrameBodiesTest, RequestForATicketSaysThatEncryptionIsSupported) {
-  transport::v1::Control proto;
-  ASSERT_TRUE(proto.ParseFromString(EncodeTicketRequest(TicketRequest())));
-  EXPECT_EQ(proto.rdma_ticket_request().security_max(), transport::v1::RDMA_SECURITY_AEAD);
-}
-
 TEST(FrameBodiesTest, SomeFeaturesMustBeOfferedTogether) {
   EXPECT_EQ(FeaturesMissing(0), 0u);
   EXPECT_EQ(FeaturesMissing(kFeaturePredicted), 0u);
@@ -112,6 +105,9 @@ TEST(FrameBodiesTest, SomeFeaturesMustBeOfferedTogether) {
             kFeaturePredicted | kFeatureOwnTypes | kFeatureExtendedCodec | kFeatureRdmaNotices);
   EXPECT_EQ(FeaturesMissing(kFeatureCompression | kFeaturePredicted), kFeatureExtendedCodec);
   EXPECT_EQ(FeaturesMissing(kFeatureBundles), kFeaturePredicted | kFeatureExtendedCodec);
+  EXPECT_EQ(FeaturesMissing(kFeatureResume), 0u);
+  EXPECT_EQ(FeaturesMissing(kFeaturesOffered | kFeatureRdmaNotices | kFeatureResume),
+            kFeatureWrappingFragments);
   EXPECT_EQ(FeaturesMissing(kFeatureElections), kFeatureLastingReports);
 }
 
