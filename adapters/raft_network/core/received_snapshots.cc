@@ -99,7 +99,7 @@ absl::StatusOr<SnapshotGate::Terms> ReceivedSnapshots::TermsOf(GroupId group,
   terms.queue = thread;
   MessageView view = snap;
   if (const std::optional<SnapshotHead> head = TakeHead(&view)) {
-    terms.size.memory_bytes = head->data_bytes.value_or(0);
+    terms.size.memory_bytes = head->data_bytes;
     if (head->files == SnapshotHead::Files::kNone) terms.size.bytes = head->data_bytes;
   }
   return terms;

@@ -28,7 +28,6 @@ absl::Status ReserveData(uint64_t bytes, SnapshotBuffer* data) {
   constexpr size_t kHeadroomBytes = 16 << 20;
   if (bytes <= data->capacity()) return absl::OkStatus();
   if (bytes > data->max_size() || !HasMemoryToGrow(0, bytes)) return NoMemoryForSnapshot(bytes);
-  bytes = std::max<uint64_t>(bytes, 2 * data->capacity());
   // The address space can have a limit of its own.
   void* const trial =
       mmap(nullptr, bytes + kHeadroomBytes, PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
@@ -68,7 +67,7 @@ Hold HoldOf(std::shared_ptr<const void> owner) {
 
 void PutHead(const SnapshotHead& head, HeadStorage* storage, std::vector<EntryView>* entries,
              MessageView* view) {
-  storage->bytes = absl::StrCat(head.data_bytes.value_or(0));
+  storage->bytes = absl::StrCat(head.data_bytes);
   if (head.files == SnapshotHead::Files::kNone) {
     storage->snapshot = {{}, head.metadata, Wrap(kDataBytesTag, &storage->bytes)};
     view->snapshot = &storage->snapshot;
@@ -85,11 +84,8 @@ void PutHead(const SnapshotHead& head, HeadStorage* storage, std::vector<EntryVi
 std::optional<SnapshotHead> TakeHead(MessageView* view) {
   uint64_t bytes = 0;
   if (const SnapshotView* const snapshot = view->snapshot) {
-    SnapshotHead head = {SnapshotHead::Files::kNone, std::nullopt, std::string(snapshot->metadata)};
-    if (snapshot->unknown_fields.empty()) return head;
     if (!absl::SimpleAtoi(Unwrap(kDataBytesTag, snapshot->unknown_fields), &bytes)) return {};
-    head.data_bytes = bytes;
-    return head;
+    return SnapshotHead{SnapshotHead::Files::kNone, bytes, std::string(snapshot->metadata)};
   }
   if (view->entries.empty()) return {};
   const std::vector<absl::string_view> parts =
@@ -105,7 +101,7 @@ void SnapshotWriter::Write(absl::string_view bytes, Lease lease, Done done) {
     return std::move(done)(absl::NotFoundError("the group was removed from the node"));
   }
   SnapshotBuffer* const data = parts_.data.get();
-  const uint64_t goal = parts_.data_bytes.value_or(data->size() + bytes.size());
+  const uint64_t goal = parts_.data_bytes;
   if (absl::Status status = ReserveData(goal, data); !status.ok()) {
     return std::move(done)(std::move(status));
   }
@@ -124,9 +120,7 @@ void SnapshotWriter::Write(absl::string_view bytes, Lease lease, Done done) {
 }
 
 void SnapshotWriter::Finish(Done done) {
-  if (parts_.data->size() < parts_.data_bytes.value_or(0)) {
-    return std::move(done)(WrongSnapshotSize());
-  }
+  if (parts_.data->size() < parts_.data_bytes) return std::move(done)(WrongSnapshotSize());
   if (parts_.files != nullptr) return parts_.files->Finish(std::move(done));
   std::exchange(parts_.finished, nullptr)("", std::move(done));
 }

@@ -27,7 +27,7 @@ struct SnapshotHead {
   enum class Files : char { kNone = 'n', kFile = 'f', kDirectory = 'd' };
 
   Files files = Files::kNone;
-  std::optional<uint64_t> data_bytes;  // Version 0.3.5 does not announce it.
+  uint64_t data_bytes = 0;
   std::string metadata;
 };
 
@@ -38,7 +38,7 @@ struct HeadStorage {
 };
 
 // Adds `head` to `view`. The head of a snapshot with files is a last entry, and the view has no
-// snapshot, so that a receiver that knows nothing of files refuses it.
+// snapshot.
 void PutHead(const SnapshotHead& head, HeadStorage* storage, std::vector<EntryView>* entries,
              MessageView* view);
 
@@ -99,7 +99,7 @@ class SnapshotWriter final : public ContentWriter {
  public:
   struct Parts {
     std::shared_ptr<SnapshotBuffer> data;
-    std::optional<uint64_t> data_bytes;
+    uint64_t data_bytes = 0;
     std::unique_ptr<ContentWriter> files;
     absl::AnyInvocable<void(std::string, Done) &&> finished;  // Only without `files`.
     std::weak_ptr<void> replica;

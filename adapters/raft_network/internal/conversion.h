@@ -240,14 +240,8 @@ class Conversion {
     if (HasEntryTypeFrom(UINT8_MAX, view)) {
       return absl::InvalidArgumentError("the type of an entry is above 254");
     }
-    // With other functions, a member of 0.3.5 would not notice kOwnTypesMark.
     const bool own_types = HasEntryTypeFrom(kFirstOwnType, view);
-    if (own_types && !kInherits) {
-      return absl::InvalidArgumentError(
-          "the type of an entry is above 2; let your ViewOf give it the type 0, and your "
-          "GetFurther carry the real one");
-    }
-    if (((own_types || HasBytes(storage.further)) && HasUnknownFields(view)) ||
+    if ((HasBytes(storage.further) && HasUnknownFields(view)) ||
         ((own_types || HasBytes(storage.beside)) && !view.responses.empty())) {
       return absl::InvalidArgumentError(
           "its further fields need the unknown_fields or responses that your ViewOf has set");

@@ -10,8 +10,7 @@ namespace {
 
 constexpr absl::string_view kCompanionTag = "\xea\x7f";
 
-// The `unknown_fields` of a message that has an entry with a type above 2. The default conversions
-// of 0.3.5, which would store another type, find these two fields malformed and drop the message.
+// The `unknown_fields` that 0.4.0 gives a message that has an entry with a type above 2.
 constexpr absl::string_view kOwnTypesMark = "\xfa\x7f\x01\x07\xf0\x7f\x01";
 
 bool HasCompanions(const MessageView& view) {
@@ -63,9 +62,7 @@ void PutCompanions(ViewStorage* storage, MessageView* view) {
     for (size_t i = 0; i < beside.of_entries.size(); ++i) {
       const auto type = static_cast<uint8_t>(storage->entries[i].type);
       add(type < kFirstOwnType ? 0 : type, &beside.of_entries[i]);
-      if (type < kFirstOwnType) continue;
-      storage->entries[i].type = EntryType::kNormal;
-      view->unknown_fields = kOwnTypesMark;
+      if (type >= kFirstOwnType) storage->entries[i].type = EntryType::kNormal;
     }
   }
   view->responses = storage->companions;

@@ -4,11 +4,10 @@
 // Stores further fields in a MessageView, and takes them out of one.
 //
 // The bytes of Fields::GetFurther travel in the `unknown_fields` of their message or entry, as the
-// protobuf field 2047. Version 0.3.5 passes everything behind the head of that field to SetFurther,
-// so other bytes cannot follow. They travel as companions in `responses`, which 0.3.5 ignores: one
-// for the message, and then none or one for each entry. A companion is the protobuf field 2045,
-// with a byte for the type of the entry if that is above 2, and the bytes of the default
-// conversion.
+// protobuf field 2047. A receiver accepts nothing behind that field, so other bytes travel as
+// companions in `responses`: one for the message, and then none or one for each entry. A companion
+// is the protobuf field 2045, with a byte for the type of the entry if that is above 2, and the
+// bytes of the default conversion.
 
 #include <cstddef>
 #include <cstdint>

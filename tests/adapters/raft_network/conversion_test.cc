@@ -27,7 +27,7 @@ Message Carried(const Message& message, bool* further = nullptr) {
   MessageView view = Fields::ViewOf(message, &storage.entries);
   EXPECT_TRUE((Conversion<Message, Fields>::AddFurther(message, &storage, &view).ok()));
   EXPECT_TRUE(IsEncodable(view));
-  if (further != nullptr) *further = HasUnknownFields(view);
+  if (further != nullptr) *further = HasUnknownFields(view) || !view.responses.empty();
   ArrivedFields arrived;
   Message copy = Conversion<Message, Fields>::Begin(view, &arrived).value_or(Message());
   if (view.type == MessageType::kSnap) {
@@ -459,7 +459,7 @@ Simple AppendWithOptionalFields() {
   return message;
 }
 
-// Returns the bytes that a member of 0.3.5 passes to SetFurther, if they are below 128.
+// Returns the bytes that a member of 0.4.0 passes to SetFurther, if they are below 128.
 std::string BytesOfLastRelease(absl::string_view unknown_fields) {
   EXPECT_EQ(unknown_fields.substr(0, 2), "\xfa\x7f");
   return std::string(unknown_fields.substr(3));
@@ -485,19 +485,27 @@ TEST(PlainFieldsTest, LastReleaseGetsTheBytesThatItsFieldsExpect) {
   EXPECT_EQ(BytesOfLastRelease(inherited.entries[1].unknown_fields), "c");
 }
 
-TEST(PlainFieldsTest, LastReleaseGetsNoEntryWithAnotherType) {
+TEST(PlainFieldsTest, EntryTypeAboveTwoArrivesAlsoBesideTheBytesOfTheApplication) {
   Simple message = AppendWithOptionalFields();
   message.entries[0].type = 3;
   EXPECT_EQ(Carried(message).entries.at(0).type, 3);
+  const Simple copy = Carried<Simple, TracingFields>(message);
+  EXPECT_EQ(copy.entries.at(0).type, 3);
+  EXPECT_EQ(copy.context, "trace span");
+  EXPECT_EQ(copy.priority, 5);
+}
+
+TEST(PlainFieldsTest, MarkOfTheLastReleaseForEntryTypesIsIgnored) {
+  Simple message = AppendWithOptionalFields();
+  message.entries[0].type = 3;
   ViewStorage storage;
-  const MessageView view = SentView<PlainFields<Simple>>(message, &storage);
-  const FurtherFields seen = {BytesOfLastRelease(view.unknown_fields), {"", ""}};
-  EXPECT_FALSE(PlainFields<Simple>::SetFurther(seen, &message));
-  ports::Message protobuf;
-  EXPECT_FALSE(ProtobufFields<ports::Message>::SetFurther({seen.of_message, {}}, &protobuf));
-  ViewStorage other;
-  MessageView own = TracingFields::ViewOf(message, &other.entries);
-  EXPECT_FALSE((Conversion<Simple, TracingFields>::AddFurther(message, &other, &own).ok()));
+  MessageView view = SentView<PlainFields<Simple>>(message, &storage);
+  EXPECT_EQ(view.unknown_fields, "");
+  view.unknown_fields = "\xfa\x7f\x01\x07\xf0\x7f\x01";
+  bool is_whole = false;
+  const Simple copy = Conversion<Simple, PlainFields<Simple>>::Read(view, &is_whole);
+  ASSERT_TRUE(is_whole);
+  EXPECT_EQ(copy.entries.at(0).type, 3);
 }
 
 TEST(PlainFieldsTest, FieldsWithoutSetFurtherReadNoMessageWithFurtherFields) {

@@ -64,6 +64,15 @@ class SnapshotMemoryTest : public ::testing::Test {
   const ImitatedContainer container_{100 * kMiB};
 };
 
+TEST(SnapshotHeadTest, HeadWithoutASizeIsMalformed) {
+  HeadStorage storage;
+  MessageView view;
+  PutHead({SnapshotHead::Files::kNone, 0, "metadata"}, &storage, /*entries=*/nullptr, &view);
+  EXPECT_TRUE(TakeHead(&view).has_value());
+  storage.snapshot.unknown_fields = {};
+  EXPECT_FALSE(TakeHead(&view).has_value());
+}
+
 TEST_F(SnapshotMemoryTest, SnapshotAboveTheFreeMemoryFailsAtItsFirstSegment) {
   for (const uint64_t bytes : {uint64_t{100 * kMiB}, UINT64_MAX}) {
     EXPECT_TRUE(absl::IsResourceExhausted(WriteSegment(WriterOf(bytes).get()))) << bytes;
