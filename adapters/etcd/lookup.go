@@ -29,8 +29,6 @@ const (
 	// addressesHeader is a header of the response that has the option advertised_addresses, if it is
 	// set. It replaces the port in the body.
 	addressesHeader = "X-Hawser-Addresses"
-	// upgradesHeader is in each request and response. A member of 0.3.5 needs it.
-	upgradesHeader = "X-Hawser-Upgrades"
 	// memberHeader has the id of the member that responds.
 	memberHeader = "X-Hawser-Member"
 )
@@ -76,7 +74,6 @@ func (s *portServer) serveAddress(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	s.peers.change(from, (*peer).admit)
-	w.Header().Set(upgradesHeader, upgradeProtocol)
 	w.Header().Set(memberHeader, s.node.id.String())
 	// A member without a usable certificate, such as one without TLS, must pass the peer port.
 	if !s.node.hasPort || s.trustSender(from, r) != nil {
@@ -113,7 +110,6 @@ func (c *portClient) requestAddresses(ctx context.Context, id types.ID, u url.UR
 	if err != nil {
 		return nil, err
 	}
-	request.Header.Set(upgradesHeader, upgradeProtocol)
 	response, err := c.http.Do(request)
 	if err != nil {
 		return nil, err

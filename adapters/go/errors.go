@@ -27,8 +27,6 @@ var (
 	ErrOptions = errors.New("hawser: the node cannot work with these options")
 	ErrListen  = errors.New("hawser: the node cannot listen")
 	ErrPeer    = errors.New("hawser: the peer cannot be set")
-	// The loader refuses such a library by its SONAME, so no function returns this error.
-	ErrLibraryTooOld = errors.New("hawser: the library is too old for this package")
 )
 
 // setupError has a text of its own, and wraps its kind.

@@ -211,8 +211,7 @@ int hawser_raft_io_set_option(struct raft_io* io, const char* name, const char* 
  *
  * libraft copies entries on the loop, which sends nothing meanwhile. Raise peer_suspect_ms for
  * entries of tens of MiB, and set the election timeout above the time that libraft needs to copy
- * and checksum such an entry. Heartbeats overtake it, so its time on the link counts only while a
- * server runs Hawser 0.3.5 or older. */
+ * and checksum such an entry. Heartbeats overtake it, so its time on the link does not count. */
 int hawser_raft_io_set_fast_election(struct raft_io* io, const char* fast_election,
                                      uint32_t peer_suspect_ms);
 

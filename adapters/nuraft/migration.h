@@ -239,10 +239,7 @@ class NuRaftMigration final : public ::nuraft::rpc_client_factory,
       Options options, const ::nuraft::ptr<::nuraft::state_mgr>& state_manager,
       ::nuraft::asio_service::options asio_options, int port_distance) {
     asio_options.custom_resolver_ = ShiftPorts(asio_options.custom_resolver_, port_distance);
-    auto transport = NuRaftTransport::Open(std::move(options), state_manager, asio_options);
-    if (!transport.ok()) return transport.status();
-    if (absl::Status status = (*transport)->ConfirmMetadata(); !status.ok()) return status;
-    return transport;
+    return NuRaftTransport::Open(std::move(options), state_manager, asio_options);
   }
 
   // Returns the port that is `distance` above `port`, or 0 if one of the two is not a port.

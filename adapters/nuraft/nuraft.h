@@ -225,9 +225,6 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
  private:
   friend class NuRaftMigration;
 
-  // Exists on servers of NuRaftMigration. With callbacks for metadata, Hawser 0.3.5 excludes a
-  // server that lacks it.
-  static constexpr char kMetadataEndpoint[] = "nuraft/metadata";
   // Exists on servers that NuRaftMigration::Finish has created.
   static constexpr char kFinishedEndpoint[] = "nuraft/finished";
 
@@ -364,10 +361,6 @@ class NuRaftTransport final : public ::nuraft::rpc_client_factory,
     if (status.ok()) Tick();
     return status;
   }
-
-  // Confirms to other servers that this one uses the metadata callbacks of its application. Must
-  // precede Start.
-  absl::Status ConfirmMetadata() { return servers_.Confirm(kMetadataEndpoint); }
 
   // Confirms to other servers that this one gets no votes over NuRaft's transport any more. Only
   // servers that confirm the same renew its lease. Must precede Start.

@@ -23,7 +23,7 @@
 
 namespace hawser {
 
-// Responds at once, without data. Hawser 0.3.5 sends this format only to servers that respond.
+// Responds at once, without data. The response follows the appends that were sent before it.
 inline constexpr char kNuRaftAppendsEndpoint[] = "nuraft/appends";
 
 // What precedes NuRaft's bytes in the data of an entry. Its size is fixed, so that entries of equal

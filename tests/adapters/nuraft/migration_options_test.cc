@@ -162,18 +162,16 @@ TEST_F(NuRaftMigrationOptionsTest, ResponsesOverHawserAreChecked) {
   ExpectCheckedWrites();
 }
 
-TEST_F(NuRaftMigrationOptionsTest, QuestionsOfTheLastReleaseGetTheirResponses) {
+TEST_F(NuRaftMigrationOptionsTest, EndpointForAppendsRespondsInBothSteps) {
   ASSERT_EQ(absl::OkStatus(), servers_[0].Start(Kind::kMigration));
   ASSERT_EQ(absl::OkStatus(), servers_[1].Start(Kind::kFinished));
   for (const int id : {1, 2}) {
     Server& caller = servers_[2 - id];
     ASSERT_TRUE(Until([&] { return caller.HawserPeers() == 1; }));
-    for (const char* const endpoint : {"nuraft/appends", "nuraft/metadata"}) {
-      std::promise<CallStatus> status;
-      caller.transport()->Call(id, endpoint, "", absl::Now() + absl::Seconds(20),
-                               [&](const CallResult& result) { status.set_value(result.status); });
-      EXPECT_EQ(CallStatus::kOk, status.get_future().get()) << endpoint;
-    }
+    std::promise<CallStatus> status;
+    caller.transport()->Call(id, "nuraft/appends", "", absl::Now() + absl::Seconds(20),
+                             [&](const CallResult& result) { status.set_value(result.status); });
+    EXPECT_EQ(CallStatus::kOk, status.get_future().get());
   }
 }
 

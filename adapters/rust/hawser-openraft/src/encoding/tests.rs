@@ -1,4 +1,4 @@
-//! Tests which values get which form. A member of 0.3.5 writes and reads with rmp_serde.
+//! Tests which values get which form. The plain form is that of rmp_serde.
 
 use super::{decode, decode_first, encode, encode_within, read, write, Value};
 use serde::de::DeserializeOwned;

@@ -1,4 +1,5 @@
-//! Tests the encoding against a member of 0.3.5, which writes and reads with rmp_serde. A plain node plays it.
+//! Tests the plain form of the encoding against a member that writes and reads with rmp_serde.
+//! A plain node plays this "old" member.
 
 use hawser::{CallError, Handler, Lane, Node, Options, Request, Status};
 use openraft::network::{RPCOption, RaftNetworkV2};
