@@ -229,6 +229,12 @@ class RaftRsReleases(LastRelease):
     variables = RaftRs.variables
 
 
+class RaftNetworkReleases(LastRelease):
+    raft, programs = RaftNetwork.raft, RaftNetwork.programs
+    # The last check of a situation expects one leader. The soak mixes releases with many groups.
+    variables = {"MEMBER_GROUPS": "1"}
+
+
 class NuraftReleases(AdapterReleases):
     raft, programs = Nuraft.raft, Nuraft.programs
 

@@ -18,9 +18,9 @@ import toolchains
 from builds import ROOT, Build, run
 
 # The commit of the release beside which the tests run members.
-LAST_RELEASE = "5b82057c"
+LAST_RELEASE = "0093467a"
 
-RAFTS = ("hashicorp", "etcd", "libraft", "nuraft", "openraft", "raft-rs")
+RAFTS = ("hashicorp", "etcd", "libraft", "nuraft", "openraft", "raft-network", "raft-rs")
 SCRIPTS = tuple(f"tests/situations/{name}.py" for name in ("builds", "releases", "toolchains"))
 # Optimizing would take most of the time of the build. Only checksums and the codec need it.
 QUICK_BUILD = """
@@ -37,13 +37,6 @@ def find(commit: str) -> Build | None:
         return None
     directory = Path(toolchains.CACHE, "releases", found.stdout.strip())
     return Build(directory / "sources", directory)
-
-
-def has_raft_network(commit: str) -> bool:
-    """Returns whether the repository has a commit, and that has the member raft-network."""
-    found = subprocess.run(["git", "cat-file", "-e", f"{commit}:tests/situations/raft_network"],
-                           cwd=ROOT, capture_output=True, check=False)
-    return found.returncode == 0
 
 
 def describe_lack(commit: str) -> str:

@@ -42,10 +42,9 @@ def programs_of(rafts: list[str], transport: str, earlier: str,
     current = Build(ROOT, Path(toolchains.CACHE) / "soak" / f"checkout_{checkout}")
     card = current.directory / "libhawser_card.so" if transport == "hawser" else None
     members = [*rafts, *filter(None, map(MEMBERS_FOR_MOVES.get, rafts))]
-    # These members have a stock transport, and exist in all earlier releases.
+    # These members have a stock transport.
     adapted = [raft for raft in members if raft not in RAFTS or not RAFTS[raft].has_shards]
-    released = members if releases.has_raft_network(earlier) else adapted
-    wants_release = transport == "hawser" and earlier != "none" and released
+    wants_release = transport == "hawser" and earlier != "none"
     release = releases.find(earlier) if wants_release else None
     if wants_release and not release and earlier != releases.LAST_RELEASE:
         sys.exit(f"tools/soak: --earlier: the repository has no commit {earlier}")
@@ -62,7 +61,7 @@ def programs_of(rafts: list[str], transport: str, earlier: str,
         if card:
             build_card(card)
         if release:
-            releases.build(release, released)
+            releases.build(release, members)
         for raft in members:
             current.build_member(raft, transport)
             if transport == "hawser":
@@ -74,8 +73,7 @@ def programs_of(rafts: list[str], transport: str, earlier: str,
         return Program(build.prefix, build.member(raft, transport), transport)
 
     def programs(raft: str) -> Programs:
-        return Programs(program(current, raft),
-                        program(release, raft) if release and raft in released else None, card,
+        return Programs(program(current, raft), program(release, raft) if release else None, card,
                         groups.program_of(current, raft) if transport == "hawser" else None,
                         own(raft),
                         programs(MEMBERS_FOR_MOVES[raft]) if raft in MEMBERS_FOR_MOVES else None)

@@ -197,11 +197,7 @@ def _choose_limits(plan: Plan) -> None:
         plan.options["memory_bytes_max"] = SMALL_LIMITS["memory_bytes_max"][0]
     if "message_bytes_max" not in plan.options and rng.random() < 0.5:
         plan.lower_limit = MIB
-    if plan.earlier_member:
-        # The last release streams what exceeds the limit, in formats that are gone (CHANGELOG.md).
-        plan.options.pop("message_bytes_max", None)
-        plan.lower_limit = None
-    elif plan.raft.name == "nuraft":  # Its snapshots have objects of 1 MiB, which must fit.
+    if plan.raft.name == "nuraft":  # Its snapshots have objects of 1 MiB, which must fit.
         plan.lower_limit = plan.lower_limit and 2 * MIB
         if "message_bytes_max" in plan.options:
             plan.options["message_bytes_max"] = 4 * MIB
