@@ -217,32 +217,6 @@ TEST(B, Works) {
         self.assertEqual(["F", "G"], self.names(code))
 
 
-class ClassesTest(unittest.TestCase):
-
-    def test_methods_and_data_members_are_counted(self):
-        code = """enum class Kind { kOne };
-class A final : public B<int> {
- public:
-  explicit A(int x) : x_{x} {}
-  A(const A&) = delete;
-  struct Inner { int a; void F(); };
-  friend class C;
-  using D = std::function<void(int)>;
-  bool operator<(const A& other) const;
-  virtual int F(int a = 0) const = 0;
-  auto G() -> int { return x_; }
-
- private:
-  static constexpr int kMax = 1;
-  std::function<void(int)> f_;
-  void (*g_)(int) = nullptr;
-  int x_{G()};
-  int y_ ABSL_GUARDED_BY(mutex_) = 0;
-};
-"""
-        self.assertEqual([("A", 2, 4, 4), ("Inner", 6, 1, 1)], tidy_cpp.classes(code))
-
-
 class OrderConflictsTest(unittest.TestCase):
 
     def assert_conflicts(self, code: str, *expected: Tuple[str, bool]) -> None:
@@ -271,15 +245,6 @@ class OrderConflictsTest(unittest.TestCase):
         self.assert_conflicts('G("a", std::move(a));  // a')
         self.assert_conflicts("for (int i = 0; G(i, 0); ++i) G(i);")
         self.assert_conflicts("Run([&] { G(a); }, std::move(b)); G(std::move(a));")
-
-
-class StructureTest(unittest.TestCase):
-
-    def test_interfaces_and_their_implementations_are_found(self) -> None:
-        code = ("class A {\n  virtual void F(int a = 0) const = 0;\n};\n"
-                "struct X::B final : public hawser::A, private C {\n"
-                "  virtual void G() {}\n  int n = 0;\n};\n")
-        self.assertEqual([("A", [], True), ("B", ["A", "C"], False)], tidy_cpp.inheritance(code))
 
 
 if __name__ == "__main__":

@@ -35,6 +35,7 @@ def _lines_matching(text, pattern):
 
 
 def function_length(tree):
+    """clang-tidy would count no parameters, and sees NuRaft's adapter only with a NuRaft."""
     for path in tree.code("cc", "h", "py"):
         for name, first, count in _long_functions(path, tree.text(path)):
             if f"{path}:{name}" not in tidy_lists.LONG_FUNCTIONS:
@@ -53,7 +54,8 @@ def _long_functions(path: str, text: str) -> List[Tuple[str, int, int]]:
 
 
 def columns(tree):
-    for path in tree.code():
+    """Leaves Python to flake8. clang-format accepts long lines in raw strings."""
+    for path in tree.code("cc", "h", "proto", "bzl", "build", "sh"):
         for number, line in enumerate(tree.text(path).splitlines(), 1):
             if len(line) > COLUMNS_MAX and "http" not in line:
                 yield path, number, f"{len(line)} columns; at most {COLUMNS_MAX}"
@@ -69,6 +71,7 @@ def white_space(tree):
 
 
 def header_guard(tree):
+    """clang-tidy can only demand the names that LLVM uses."""
     for path in tree.code("h"):
         name = "HAWSER_" + re.sub(r"[^A-Z0-9]", "_", path.upper()) + "_"
         lines = tree.text(path).splitlines()

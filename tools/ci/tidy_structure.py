@@ -1,35 +1,11 @@
-"""Finds classes and interfaces, and has the rules of tidy.py for the direction of dependencies."""
+"""The rules of tidy.py for the direction of dependencies. See tidy_rules.py."""
 
 import ast
-import collections
 from pathlib import PurePath
-from typing import Dict, Iterator, Tuple
+from typing import Iterator, Tuple
 
-import tidy_cpp
 import tidy_lists
 from tidy_tree import Tree
-
-
-def classes(tree):
-    """Returns (number of methods, number of data members, path, line, name) of each class.
-
-    Does not return the classes of tests, nor classes without methods.
-    """
-    return [(methods, data, path, line, name)
-            for path in tree.code("cc", "h") if not path.startswith("tests/")
-            for name, line, methods, data in tidy_cpp.classes(tree.text(path)) if methods]
-
-
-def interfaces(tree) -> Dict[Tuple[str, str], int]:
-    """Returns the number of direct implementations, also in tests, by (path, name) of interface.
-
-    Interfaces with the same name in different scopes share their implementations.
-    """
-    found = [(path, *entry) for path in tree.code("cc", "h")
-             for entry in tidy_cpp.inheritance(tree.text(path))]
-    derived = collections.Counter(base for _, _, bases, _ in found for base in bases)
-    return {(path, name): derived[name] for path, name, _, pure in found
-            if pure and not path.startswith(("tests/", "bench/"))}
 
 
 def _layer(path):
@@ -40,6 +16,7 @@ def _layer(path):
 
 
 def upward_includes(tree):
+    """Bazel's visibility cannot separate the layers that share a package, such as transport/."""
     for path in tree.code("cc", "h"):
         layer = _layer(path)
         if layer is None:
