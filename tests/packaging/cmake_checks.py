@@ -15,6 +15,12 @@ def shared_libraries(prefix: str) -> dict[str, list[str]]:
             for name in os.listdir(lib) if ".so." in name}
 
 
+def exported_functions(library: str) -> set[str]:
+    """Leaves out the tables of classes, of which the optimization removes some."""
+    listing = installed.run(["nm", "-D", "--defined-only", "--format=posix", library])
+    return {line.split()[0] for line in listing.splitlines() if not re.match("_ZT[VIS]", line)}
+
+
 class CmakeInstallation:
     """Builds everything in a directory that CMake has configured, and installs it."""
 
@@ -34,13 +40,22 @@ class CmakeInstallation:
         self.test.assertEqual({f"man1/{name}.1" for name in files(self.prefix, "bin")},
                               files(self.prefix, "share/man"))
         self.test.assertEqual(files(of_bazel, "share/hawser"), files(self.prefix, "share/hawser"))
-        self.test.assertIn("SECURITY.md", files(self.prefix, "share/doc/hawser"))
+        self.test.assertIn("index.md", files(self.prefix, "share/doc/hawser"))
         check_programs(self.test, self.prefix)
         self.test.assertEqual({name for name in files(of_bazel, "lib/pkgconfig")
                                if not (self.shared and "-static" in name)},
                               files(self.prefix, "lib/pkgconfig"))
         self.test.assertEqual(shared_libraries(of_bazel) if self.shared else {},
                               shared_libraries(self.prefix))
+
+    def check_exports(self, of_bazel: str) -> None:
+        """Compares the symbols of the shared libraries with those of tools/install."""
+        for name in ("libhawser.so", "libhawser_admin.so", "libhawser_c.so", "libhawser_raft.so"):
+            library = f"{self.prefix}/lib/{name}"
+            self.test.assertEqual(exported_functions(f"{of_bazel}/lib/{name}"),
+                                  exported_functions(library), name)
+            self.test.assertNotIn("undefined symbol", installed.run(["ldd", "-r", library]),
+                                  "add its file to hawser_helpers in shared.cmake")
 
     def check_pkg_config(self) -> None:
         """Runs a C program with and without an admin server."""

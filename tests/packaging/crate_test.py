@@ -118,6 +118,8 @@ class CrateTest(unittest.TestCase):
                 installation = CmakeInstallation(self, build, prefix, shared)
                 self.check_program(prefix)
                 installation.check_files(self.prefix)
+                if shared:
+                    installation.check_exports(self.prefix)
                 installation.check_pkg_config()
                 installation.check_find_package()
         installation.check_missing_dependency_does_not_end_the_project()

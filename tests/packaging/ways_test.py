@@ -172,6 +172,29 @@ class SourcesTest(ProjectTest):
         self.assertGreater(len(wanted), 100)
         self.assertEqual(set(), wanted - set(found))
 
+    def test_private_names_do_not_collide_in_the_largest_unit_of_cmake(self) -> None:
+        """Bazel joins only the sources of one package."""
+        build = self.directory
+        run("cmake", "-S", ".", "-B", build, "-DHAWSER_ADMIN=OFF", "-DHAWSER_LIBRAFT=OFF")
+        run("protoc", "--proto_path=hawser=.", f"--cpp_out={build}",
+            "hawser/transport/wire/wire.proto")
+        run("g++", "-std=c++17", "-fsyntax-only", "-I.", f"-I{build}", f"-I{build}/hawser",
+            f"{build}/CMakeFiles/hawser.dir/Unity/unity_core_cxx.cxx")
+
+    def test_cmake_installs_the_manual(self) -> None:
+        """tests/tools/install_test.py checks the pages and links of the same manual.py."""
+        build, prefix = f"{self.directory}/build", f"{self.directory}/prefix"
+        run("cmake", "-S", ".", "-B", build, "-DHAWSER_ADMIN=OFF", "-DHAWSER_LIBRAFT=OFF")
+        run("cmake", "--build", build, "--target", "hawser_manual")
+        run("cmake", "--install", build, "--prefix", prefix, "--component", "manual")
+        found = set(installed.files_below(f"{prefix}/share/doc/hawser"))
+        pages = {str(page.relative_to(f"{ROOT}/docs")) for page in Path(ROOT).glob("docs/**/*.md")
+                 if page.parent.name != "internals"}
+        self.assertLessEqual({*pages, "index.md", "LICENSE", "SECURITY.md", "examples/hello.cc"},
+                             found)
+        readme = Path(prefix, "share/doc/hawser/README.md").read_text(encoding="utf-8")
+        self.assertNotIn("](docs/", readme)
+
     def test_transport_compiles_without_rdma(self) -> None:
         """Compiles the only file that depends on the header which CMake replaces without RDMA."""
         os.mkdir(self.directory)

@@ -16,6 +16,7 @@ import unittest
 ROOT = os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", "..")
 sys.path.insert(0, os.path.join(ROOT, "tools", "packaging"))
 import install_files  # noqa: E402
+import manual  # noqa: E402
 
 FAKE_PROGRAMS = {
     "tree/tools/setup": "exit 0",
@@ -124,13 +125,13 @@ class DocumentationTest(unittest.TestCase):
 
     def test_link_to_a_page_that_is_not_installed_leaves_its_path(self):
         self.assertEqual("[a](../a.md#x), rates (`bench/b.md` in the source tree), b.md, c.h",
-                         install_files.with_installed_links(
+                         manual.with_installed_links(
                              "[a](a.md#x), [rates](../bench/b.md#y), [b.md](../bench/b.md), "
                              "[c.h](../c.h)",
                              "docs/page.md", {"docs/page.md": "in/page.md", "docs/a.md": "a.md"}))
 
     def test_link_to_a_page_of_another_package_leaves_only_its_words(self):
-        self.assertEqual("the token", install_files.with_installed_links(
+        self.assertEqual("the token", manual.with_installed_links(
             "[the token](../operating.md)", "docs/operating/runbook.md",
             {"docs/operating/runbook.md": "runbook.md"}))
 

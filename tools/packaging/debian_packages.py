@@ -23,6 +23,7 @@ from dataclasses import dataclass, field
 
 import debian_files
 import install_files
+import manual
 
 HEADER_PACKAGES = ["libabsl-dev"]
 # The packages with which programs link the static libraries, and those of C-Raft's headers.
@@ -191,7 +192,7 @@ def install_operating_files(installation: install_files.Installation) -> None:
         with open(os.path.join(install_files.SOURCES, source), encoding="utf-8") as file:
             text = file.read()
         if name.endswith(".md"):
-            text = install_files.with_installed_links(text, source, names)
+            text = manual.with_installed_links(text, source, names)
         installation.write(f"share/hawser/{name}", text)
 
 

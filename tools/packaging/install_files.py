@@ -10,24 +10,18 @@ removed; the earlier installation has left a list of its files.
 """
 
 import argparse
-import glob
 import os
 import re
 import shutil
 import sys
+from typing import Union
 
 import man_page
+import manual
 import pkg_config
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 SOURCES = os.path.dirname(os.path.dirname(HERE))
-
-# Files of the source tree, and their directories below share/doc/hawser.
-DOCUMENTS = {
-    "README.md": "", "LICENSE": "", "CHANGELOG.md": "", "docs/*.md": "", "docs/*.svg": "",
-    "docs/operating/*": "operating", "docs/reference/*": "reference", "examples/*": "examples",
-    "SECURITY.md": "", "transport/wire/wire.proto": "reference",
-}
 
 
 def path_to_prefix(directory):
@@ -40,46 +34,6 @@ def protobuf_version() -> str:
     with open("/usr/include/google/protobuf/stubs/common.h", encoding="utf-8") as file:
         (number,) = map(int, re.findall(r"(?m)^#define GOOGLE_PROTOBUF_VERSION (\d+)", file.read()))
     return f"{number // 1000000}.{number // 1000 % 1000}.{number % 1000}"
-
-
-def documents():
-    """Returns {path in the source tree: path below share/doc/hawser} for files and directories."""
-    found = {}
-    for pattern, directory in DOCUMENTS.items():
-        parent, names = os.path.split(pattern)
-        if names == "*" and os.path.isdir(os.path.join(SOURCES, parent)):
-            found[parent] = directory
-        for source in glob.glob(os.path.join(SOURCES, pattern)):
-            name = os.path.basename(source)
-            if os.path.isfile(source) and name != "BUILD.bazel":
-                found[os.path.relpath(source, SOURCES)] = os.path.join(directory, name)
-    return found
-
-
-def with_installed_links(text, source, installed):
-    """Changes the links of a Markdown file to installed paths, and removes all other links.
-
-    The path of a page that no package installs stays in the text.
-    """
-    here = os.path.dirname(installed[source])
-
-    def in_tree(path: str) -> str:
-        return os.path.normpath(os.path.join(os.path.dirname(source), path))
-
-    def moved(path: str) -> str:
-        target = in_tree(path)
-        return os.path.relpath(installed[target], here or ".") if target in installed else ""
-
-    def link(match):
-        words, target = match[1], in_tree(match[2])
-        if path := moved(match[2]):
-            return f"[{words}]({path}{match[3] or ''})"
-        if target.endswith(".md") and ".md" not in words and target not in documents():
-            return f"{words} (`{target}` in the source tree)"
-        return words
-    text = re.sub(r'\b(src|srcset)="([\w./-]+)"',
-                  lambda match: f'{match[1]}="{moved(match[2]) or match[2]}"', text)
-    return re.sub(r"\[([^][]+)\]\(([\w./-]+)(#[^)\s]*)?\)", link, text)
 
 
 # The directories of //tools/packaging:headers.
@@ -121,10 +75,10 @@ class Installation:
             os.chmod(temporary, mode)
         self._place(path, make)
 
-    def write(self, path, text):
+    def write(self, path: str, content: Union[str, bytes]) -> None:
         def make(temporary):
-            with open(temporary, "w", encoding="utf-8") as file:
-                file.write(text)
+            with open(temporary, "wb") as file:
+                file.write(content.encode() if isinstance(content, str) else content)
             os.chmod(temporary, 0o644)
         self._place(path, make)
 
@@ -183,17 +137,8 @@ class Installation:
             self.copy(os.path.join(SOURCES, name), f"share/hawser/{name}", mode)
 
     def documentation(self):
-        installed = documents()
-        for source, path in installed.items():
-            whole = os.path.join(SOURCES, source)
-            if os.path.isdir(whole):
-                continue
-            if not source.endswith(".md"):
-                self.copy(whole, f"share/doc/hawser/{path}")
-                continue
-            with open(whole, encoding="utf-8") as file:
-                text = with_installed_links(file.read(), source, installed)
-            self.write(f"share/doc/hawser/{path}", text)
+        for path, content in manual.files():
+            self.write(f"share/doc/hawser/{path}", content)
 
     def finish(self):
         """Writes the list of installed files and removes files that only the old list contains."""

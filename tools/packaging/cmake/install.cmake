@@ -1,4 +1,4 @@
-# Installs the libraries, the headers, hawserctl, and the packages for CMake and pkg-config.
+# Installs the libraries, the headers, hawserctl, the manual, and the packages for CMake and pkg-config.
 
 include(GNUInstallDirs)
 
@@ -6,7 +6,12 @@ get_property(libraries DIRECTORY PROPERTY hawser_libraries)
 install(TARGETS ${libraries} EXPORT hawserTargets INCLUDES DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
 install(DIRECTORY ${hawser_include}/hawser DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
 install(FILES ${admin_protos} DESTINATION ${CMAKE_INSTALL_DATADIR}/hawser/admin)
-install(FILES LICENSE SECURITY.md DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/hawser)
+
+set(manual ${CMAKE_CURRENT_BINARY_DIR}/manual)
+add_custom_target(hawser_manual ALL
+  COMMAND ${CMAKE_COMMAND} -E rm -rf ${manual}
+  COMMAND Python3::Interpreter -B ${hawser_tree}/tools/packaging/manual.py ${manual} VERBATIM)
+install(DIRECTORY ${manual}/ DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/hawser COMPONENT manual)
 
 # hawser_install_man_page(NAME FILE DEPENDENCY): installs the man page of the program FILE.
 function(hawser_install_man_page name file dependency)
@@ -23,10 +28,6 @@ endfunction()
 
 # hawser_install_program(TARGET NAME): installs the program whose file is NAME, with its man page.
 function(hawser_install_program target name)
-  if(BUILD_SHARED_LIBS)
-    file(RELATIVE_PATH to_libraries ${CMAKE_INSTALL_FULL_BINDIR} ${CMAKE_INSTALL_FULL_LIBDIR})
-    set_property(TARGET ${target} APPEND PROPERTY INSTALL_RPATH "$ORIGIN/${to_libraries}")
-  endif()
   install(TARGETS ${target})
   hawser_install_man_page(${name} $<TARGET_FILE:${target}> ${target})
 endfunction()

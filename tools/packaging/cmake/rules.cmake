@@ -71,9 +71,7 @@ function(hawser_compile target)
   # takes joined files for headers, in which unnamed namespaces would be a mistake.
   target_compile_options(${target} PRIVATE
     "$<$<CXX_COMPILER_ID:GNU>:-fno-semantic-interposition;-Wno-subobject-linkage>")
-  # With DEFINE_SYMBOL, static and shared libraries have the same objects.
-  set_target_properties(${target} PROPERTIES
-    POSITION_INDEPENDENT_CODE ON DEFINE_SYMBOL "" UNITY_BUILD_MODE GROUP)
+  set_target_properties(${target} PROPERTIES POSITION_INDEPENDENT_CODE ON UNITY_BUILD_MODE GROUP)
   if(NOT DEFINED CMAKE_UNITY_BUILD)
     set_target_properties(${target} PROPERTIES UNITY_BUILD ON)
   endif()
@@ -82,26 +80,31 @@ function(hawser_compile target)
   endif()
 endfunction()
 
-# hawser_library(TARGET NAME SOVERSION SOURCE...): creates a library and its alias hawser::NAME. The
-# files of a shared library have the names that tools/install gives them.
-function(hawser_library target name soversion)
-  add_library(${target} ${ARGN})
-  add_library(hawser::${name} ALIAS ${target})
+# hawser_offer(TARGET NAME): installs a library as hawser::NAME.
+function(hawser_offer target name)
+  set_property(TARGET ${target} PROPERTY EXPORT_NAME ${name})
+  set_property(DIRECTORY APPEND PROPERTY hawser_libraries ${target})
+endfunction()
+
+# hawser_static_library(TARGET SOURCE...): creates a static library.
+function(hawser_static_library target)
+  add_library(${target} STATIC ${ARGN})
   hawser_compile(${target})
   target_include_directories(${target} PUBLIC $<BUILD_INTERFACE:${hawser_include}>)
-  set(version ${soversion}.${PROJECT_VERSION})
-  if(soversion STREQUAL HAWSER_C_SOVERSION)
-    set(version ${PROJECT_VERSION})
-  endif()
-  set_target_properties(${target} PROPERTIES
-    EXPORT_NAME ${name} VERSION ${version} SOVERSION ${soversion})
   # Threads that wait for a source or a name server can outlive their transport, so dlclose must not
-  # remove their code: neither a shared library, nor a plug-in that contains a static one.
-  if(BUILD_SHARED_LIBS)
-    target_link_options(${target} PRIVATE "LINKER:-z,nodelete" "LINKER:--as-needed")
-    set_property(TARGET ${target} APPEND PROPERTY INSTALL_RPATH "$ORIGIN")
-  else()
-    target_link_libraries(${target} INTERFACE -Wl,-z,nodelete)
+  # remove their code from a plug-in that contains this library.
+  target_link_libraries(${target} INTERFACE -Wl,-z,nodelete)
+endfunction()
+
+# hawser_library(TARGET NAME SOURCE...): creates the static form of hawser::NAME. Hawser's programs
+# and tests always link this form, because they use private functions. With BUILD_SHARED_LIBS, other
+# projects get the form of shared.cmake.
+function(hawser_library target name)
+  hawser_static_library(${target} ${ARGN})
+  if(hawser_is_top_level OR NOT BUILD_SHARED_LIBS)
+    add_library(hawser::${name} ALIAS ${target})
   endif()
-  set_property(DIRECTORY APPEND PROPERTY hawser_libraries ${target})
+  if(NOT BUILD_SHARED_LIBS)
+    hawser_offer(${target} ${name})
+  endif()
 endfunction()
