@@ -482,7 +482,8 @@ def read_json(path: str) -> Any:
     except OSError as error:
         fail(f"cannot read {path}: {error.strerror}")
     if not data.strip():
-        fail(f"{path} is empty; hawser-bench stores no result if it fails in its first round")
+        fail(f"{path} is empty; hawser-bench stores a result when it ends, and only if its first "
+             "round is complete")
     try:
         return printable(json.loads(data))
     except json.JSONDecodeError as error:

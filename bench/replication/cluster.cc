@@ -13,6 +13,7 @@
 #include "bench/replication/member.h"
 #include "bench/replication/peer_text.h"
 #include "bench/support/clock.h"
+#include "bench/support/interruption.h"
 #include "bench/support/network.h"
 #include "bench/support/workload.h"
 #include "transport/link/address.h"
@@ -200,6 +201,7 @@ std::vector<Host> Cluster::Hosts() const {
 absl::StatusOr<Response> Cluster::Expect(Member* member, int timeout_ms) {
   const int64_t deadline_ns = NowNs() + int64_t{timeout_ms} * 1'000'000;
   while (member->unread.empty()) {
+    if (IsInterrupted()) return absl::CancelledError("interrupted");
     const int64_t left_ms = (deadline_ns - NowNs()) / 1'000'000;
     if (left_ms <= 0) {
       return absl::DeadlineExceededError(absl::StrCat(

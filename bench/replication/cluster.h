@@ -71,7 +71,8 @@ class Cluster {
   absl::Status SetUp(const ClusterPlan& plan, int number, Setup setup,
                      std::vector<std::string>* followers);
   absl::StatusOr<Meters> ReadMeters();
-  // Returns the next response of `member`. Returns an error if any member reports one.
+  // Returns the next response of `member`. Returns an error if any member reports one, or if the
+  // run is interrupted.
   absl::StatusOr<Response> Expect(Member* member, int timeout_ms);
   // Waits until at least one member has sent a response, and stores the received responses. Returns
   // an error if a member reported one.

@@ -40,6 +40,7 @@
 #include "bench/report/report.h"
 #include "bench/report/summary.h"
 #include "bench/support/command_line.h"
+#include "bench/support/interruption.h"
 #include "bench/support/net_pair.h"
 #include "bench/support/network.h"
 #include "bench/support/tls_files.h"
@@ -121,7 +122,9 @@ ABSL_FLAG(bool, tls, false,
           "only for contestants that can use TLS");
 ABSL_FLAG(bool, count_system_calls, false,
           "count system calls, which makes each of them slower; needs root privileges");
-ABSL_FLAG(std::string, json, "", "file to which all results are written");
+ABSL_FLAG(std::string, json, "",
+          "file to which all results are written; after a failure or Ctrl-C, those of the complete "
+          "rounds");
 ABSL_FLAG(bool, progress, true, "print each measurement to stderr");
 ABSL_FLAG(bool, allow_debug_build, false,
           "run although the build is not optimized, and mark the results");
@@ -293,6 +296,11 @@ absl::Status MeasureAll(const std::vector<ReplicateOptions>& parts, Results* run
   for (int round = 1; round <= run->rounds(); ++round) {
     for (const ReplicateOptions& part : parts) {
       if (absl::Status s = MeasureRound(part, round, &saturated, run); !s.ok()) {
+        // Ctrl-C also ends the members, whose errors would hide the cause.
+        if (IsInterrupted()) {
+          s = absl::CancelledError(
+              absl::StrCat("interrupted in round ", round, " of ", run->rounds()));
+        }
         DropRound(round, run);
         return s;
       }
@@ -451,6 +459,7 @@ int Replicate(const std::vector<std::string>& command) {
   run.set_rounds(options.rounds);
   run.set_counted_traffic(Isolate(flags.hosts));
   *run.mutable_not_run() = {options.not_run.begin(), options.not_run.end()};
+  PostponeInterruption();
   absl::Status status = MeasureAll(*parts, &run);
   run.set_reference(ReferenceOf({run.measurements().begin(), run.measurements().end()}));
   status.Update(AddSummaries(&run));
@@ -484,5 +493,7 @@ int main(int argc, char** argv) {
       "plain gRPC streams. Each member is a separate process. See docs/benchmarking.md.");
   const std::vector<std::string> serve = absl::GetFlag(FLAGS_serve);
   if (!serve.empty()) return hawser::bench::ServeLeader(serve);
-  return hawser::bench::Replicate(command);
+  const int code = hawser::bench::Replicate(command);
+  hawser::bench::EndIfInterrupted();
+  return code;
 }

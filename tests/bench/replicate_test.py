@@ -210,6 +210,28 @@ class ReplicateTest(unittest.TestCase):
             else:
                 self.assertEqual(results, "earlier")
 
+    def test_interrupted_run_keeps_its_complete_rounds(self) -> None:
+        # Ctrl-C reaches the members too, and ends the reader of a pipe.
+        for send, number, has_reader in ((os.killpg, signal.SIGINT, True),
+                                         (os.killpg, signal.SIGINT, False),
+                                         (os.kill, signal.SIGTERM, True)):
+            run, path = self.start_with_json(
+                "--contestants=tcp", "--rate=100,200", "--seconds=0.5", "--rounds=50",
+                launcher=("setsid", "env", "--default-signal=INT"))
+            next(line for line in run.stderr if "round 2/" in line)
+            if not has_reader:
+                run.stdout.close()
+            send(run.pid, number)
+            self.assertEqual(run.wait(timeout=60), -number)
+            results = json.loads(path.read_text(encoding="utf-8"))
+            rounds = results["rounds"]
+            self.assertGreaterEqual(rounds, 1)
+            self.assertEqual(len(results["measurements"]), 2 * rounds)
+            texts = [subprocess.check_output([REPORT, path], text=True)]
+            for text in texts + ([run.stdout.read()] if has_reader else []):
+                self.assertIn(f"interrupted in round {rounds + 1} of 50", text)
+                self.assertIn("| tcp ", text)
+
     def test_address_with_a_label_has_the_counters_of_its_device(self) -> None:
         self.run_to_json("--hosts=127.0.0.9", "--contestants=tcp", "--depth=1", "--entries=10",
                          "--rounds=1", launcher=(
