@@ -151,6 +151,14 @@ def workloads(results):
     return grouped.items()
 
 
+def limits(cases: list[dict]) -> list[str]:
+    """Returns the lines that the benchmark has printed about what has limited the streams."""
+    return [f"{case['workload']['contestant']}: messages almost never waited in Hawser's queues."
+            if case["limited_by"] == "nothing"
+            else f"{case['workload']['contestant']} was limited by: {case['limited_by']}"
+            for case in cases if case.get("limited_by")]
+
+
 def warnings(results: dict) -> list[str]:
     """Returns the warnings that the benchmark has printed below its tables."""
     cases = results["summary"]
@@ -224,6 +232,7 @@ def markdown(results):
     for name, cases in workloads(results):
         lines += ["", f"**{markdown_text(name)}**", "",
                   *markdown_table(*latency_table(cases, results["reference"], results["tls"])), "",
+                  *(f"{markdown_text(text)}\n" for text in limits(cases)),
                   "Costs per entry:", "",
                   *markdown_table(*cost_table(cases, results["measurements"]))]
     return "\n".join(lines)
@@ -383,6 +392,7 @@ def html_page(all_results):
                      + html_plot(distribution_plot(found[name], WIDE),
                                  distribution_plot(found[name], NARROW))
                      + html_table(*latency_table(cases, results["reference"], results["tls"]))
+                     + "".join(f"<p>{html.escape(text)}</p>" for text in limits(cases))
                      + "<p class=quiet>Costs per entry:</p>"
                      + html_table(*cost_table(cases, results["measurements"])))
     return ("<!DOCTYPE html><html lang=en><head><meta charset=utf-8>"
@@ -405,7 +415,7 @@ METRICS = dict.fromkeys(
      "context_switches_per_entry", "system_calls_per_entry?", "drops", "foreign_cores"), float)
 RESULTS = {
     "summary": [{"workload": WORKLOAD, "median": METRICS, "min": METRICS, "max": METRICS,
-                 "p50_verdict?": str, "left_out?": int}],
+                 "p50_verdict?": str, "limited_by?": str, "left_out?": int}],
     "measurements": [{"workload": WORKLOAD, "appended": float,
                       "usage": [{"cpu_seconds": float, "peak_memory_mib": float}],
                       "latencies": [{"up_to_us": float, "count": int}]}],

@@ -293,6 +293,16 @@ class ReplicateTest(unittest.TestCase):
             self.assertIn(sentence, " ".join(done.stdout.split()))
             self.assertIn(sentence, html.unescape(page))
 
+    def test_reports_have_the_printed_limits_of_the_streams(self) -> None:
+        done, _, path = self.run_to_json("--contestants=hawser,tcp", "--depth=1,256", "--rounds=1",
+                                         "--entry_bytes=65536", "--entries=300")
+        lines = re.findall("^hawser(?: was limited by|: messages).*", done.stdout, re.MULTILINE)
+        self.assertEqual(len(lines), 2, done.stdout)
+        for flags in ((), ("--html=/dev/stdout",)):
+            text = html.unescape(subprocess.check_output([REPORT, *flags, path], text=True))
+            for line in lines:
+                self.assertIn(line, text)
+
     def check_report(self, path, cases):
         subprocess.run([sys.executable, REPORT, f"--html={path}.html", f"--hgrm={path}.hgrm", path],
                        check=True)

@@ -94,6 +94,15 @@ class ReportScriptTest(unittest.TestCase):
         verdict = "Against plain TCP, Hawser won 2 and lost 3 of 5 workloads."
         self.check(results_with(overview_verdict=[verdict]), verdict)
 
+    def test_report_says_what_has_limited_the_streams(self) -> None:
+        results = results_with()
+        for limit, words in (("window 92 %", "hawser was limited by: window 92 %"),
+                             ("nothing", "hawser: messages almost never waited")):
+            results["summary"][0]["limited_by"] = ""
+            self.check(results, words[:15], is_expected=False)
+            results["summary"][0]["limited_by"] = limit
+            self.check(results, words)
+
     def test_links_can_wrap_and_each_cell_names_its_column(self) -> None:
         page = report.html_page([stored_run(["hawser", "tcp"])])
         self.assertIn('<td class=words data-column="link">TCP with TLS</td>', page)
