@@ -1,5 +1,5 @@
-# Builds the programs of tools/benchmark, without the admin server and without the contestants that
-# need C-Raft or the C interface. Bazel builds all of them.
+# Builds the programs of tools/benchmark, without the admin server and without the contestant that
+# needs the C interface. Bazel builds both.
 
 # tools/benchmark sets this option. An installation of Hawser does not need gRPC's library.
 option(HAWSER_BENCH_GRPC "Add the baselines with gRPC's library to hawser-bench" OFF)
@@ -21,7 +21,7 @@ hawser_generate(batch_proto_source "" bench/baselines/batch.proto)
 add_custom_target(replicate_proto DEPENDS ${proto_source} ${check_proto_source}
   ${batch_proto_source})
 
-# What the programs share. None of it runs during a measurement, so it is optimized less.
+# None of these files runs during a measurement, so they are optimized less.
 file(GLOB support CONFIGURE_DEPENDS report/*.cc support/command_line.cc support/net*.cc
   support/placement.cc support/process.cc)
 add_library(bench_support STATIC ${support} ${proto_source} ${hawser_tree}/tools/flags/parse_flags.cc)
@@ -73,16 +73,10 @@ else()
     ${hawser_tree}/tools/packaging/cmake/without_libraries/library_contestants.cc)
 endif()
 
-add_executable(urgent_bound urgent_bound/hawser.cc urgent_bound/main.cc urgent_bound/two_tcp.cc
-  support/latency_histogram.cc support/workload.cc)
-target_link_libraries(urgent_bound PRIVATE bench_support)
-hawser_benchmark(urgent_bound)
-target_compile_definitions(urgent_bound PRIVATE HAWSER_BENCH_WITHOUT_GRPC)
-
 # The programs of bench/first_table.py, which leaves out the rows of those that are missing.
-add_custom_target(first_table DEPENDS replicate urgent_bound)
+add_custom_target(first_table DEPENDS replicate)
 
-# The RDMA card in shared memory, and the program of tools/benchmark --card.
+# The RDMA card in shared memory.
 if(HAWSER_RDMA)
   file(GLOB sources CONFIGURE_DEPENDS ${hawser_tree}/tools/card/*.cc)
   add_library(hawser_card SHARED ${sources})
@@ -90,12 +84,7 @@ if(HAWSER_RDMA)
   target_compile_options(hawser_card PRIVATE -U_FORTIFY_SOURCE -fno-semantic-interposition)
   target_include_directories(hawser_card PRIVATE ${hawser_tree})
   target_link_libraries(hawser_card PRIVATE Threads::Threads ${CMAKE_DL_LIBS})
-
-  file(GLOB sources CONFIGURE_DEPENDS card/commit/*.cc)
-  add_executable(card_commit ${sources})
-  target_link_libraries(card_commit PRIVATE hawser_card bench_support)
-  hawser_benchmark(card_commit)
-  add_dependencies(first_table card_commit)
+  add_dependencies(first_table hawser_card)
 endif()
 
 # A server of C-Raft, over Hawser and over its own transport.

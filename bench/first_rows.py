@@ -5,7 +5,6 @@ import os
 import random
 import re
 import shutil
-import statistics
 import subprocess
 import sys
 import tempfile
@@ -32,8 +31,6 @@ RIVALS = {"grpc_batch_network": "gRPC library {}", "tcp_network": "TCP with prot
 LINKS = {100: "100 Mbit/s", 1000: "1 Gbit/s"}
 # Entries are random parts of so many bytes, which is much more than the history of a stream.
 ORDERS_BYTES = 32 << 20
-# Data fills a link if it has this share of the rate. Headers take about 5 %.
-FULL_SHARE = 0.85
 # What failover.py prints after a failed check or a crash. Discarded trials alone are no failure.
 BROKEN = re.compile("^(FAILED (?!or incomplete)|Traceback)", re.MULTILINE)
 
@@ -114,13 +111,6 @@ def _json_of(*command: object) -> Any:
     with tempfile.TemporaryDirectory() as directory:
         result = Path(directory, "result.json")
         return json.loads(_run(*command, f"--json={result}", result=result))
-
-
-def _column(output: str, key: str, title: str) -> dict[str, float]:
-    """Returns the column `title` of a printed table, by the column `key`."""
-    head, _, *rows = ([cell.strip() for cell in line.split("|")[1:-1]]
-                      for line in output.splitlines() if line.startswith("|"))
-    return {row[head.index(key)]: float(row[head.index(title)]) for row in rows}
 
 
 def _need_network(feature: str, probe: str) -> None:
@@ -362,40 +352,6 @@ def shared_path(programs: Path) -> list[Row]:
                      series["hawser"], series["tcp"])._replace(more_is_better=True)]
 
 
-def heartbeat_row(mbit: int, outputs: list[str]) -> Row:
-    """Returns the row for the tables of urgent_bound, one for each round."""
-    def series(title: str) -> list[list[float]]:
-        return [[_column(output, "contestant", title)[name] for output in outputs]
-                for name in ("hawser", "two_tcp")]
-
-    our_ms, their_ms = series("p50 ms")
-    row = compared(f"heartbeat in ms on a full {LINKS[mbit]}", "a second socket", our_ms, their_ms)
-    ours, theirs = (8 * statistics.median(loads) / mbit for loads in series("load MB/s"))
-    if min(ours, theirs) >= FULL_SHARE:
-        return row
-    return row._replace(is_comparable=False,
-                        note=f"The heartbeats on {LINKS[mbit]} are not comparable: Hawser's data "
-                             f"filled {ours:.0%} of the link, and the baseline's {theirs:.0%}.")
-
-
-def heartbeats(programs: Path) -> list[Row]:
-    """The median round trip of a heartbeat while snapshots fill the link.
-
-    The baseline is a second TCP connection, as in etcd and hashicorp/raft. Its heartbeats wait
-    longer with CUBIC than with BBR. They would not wait for the data at all if the link had a queue
-    for each connection, as with fq_codel.
-    """
-    _need_slow_links()
-    rows = []
-    for mbit in LINKS:
-        # In shorter runs, the queue from the start of a TCP connection would decide.
-        outputs = [_run(programs / "urgent_bound", "--loads=bulk", "--contestants=hawser,two_tcp",
-                        f"--mbit={mbit}", "--seconds=1.5", "--rounds=1")
-                   for _ in range(ratios.ROUNDS_MIN)]
-        rows.append(heartbeat_row(mbit, outputs))
-    return rows
-
-
 def cpu_time(depth: int, programs: Path) -> list[Row]:
     """The CPU time of a leader and two followers on one core, beside that of plain TCP.
 
@@ -421,5 +377,4 @@ HEADLINE_QUESTIONS = tuple(each for each in QUESTIONS if each.measure in (raft_n
 # The factors of these rows differ the most between runs.
 VARYING_QUESTIONS = (Question("C-Raft with 64 clients", partial(raft, 64)),
                      Question("the wait after a crash", crash),
-                     Question("a shared long path", shared_path),
-                     Question("heartbeats on full links", heartbeats))
+                     Question("a shared long path", shared_path))

@@ -16,7 +16,6 @@ PROGRAM_BUILDS = {
              'ln -sfn "$PWD/out/conda/benchmark/bench" "$PROGRAMS/conda"',
     "replicate": _FROM_BAZEL.format("//bench:replicate", "bench/replicate"),
     "codec": _FROM_BAZEL.format("//bench/codec", "bench/codec/codec"),
-    "groups": _FROM_BAZEL.format("//bench/groups", "bench/groups/groups"),
     "many-groups": 'PATH="/usr/bin:$PATH" PKG_CONFIG_PATH="$PREFIX/lib/pkgconfig" cargo build '
                    '--release --manifest-path examples/many_groups/Cargo.toml '
                    '--target-dir "$PROGRAMS/cargo"\n'
@@ -126,17 +125,6 @@ def _waits(raft: str, short: bool) -> Run:
         f"--faults={1 if short else 15}"))
 
 
-def _card(short: bool) -> Run:
-    """Returns a run in which busy loops of the lowest priority keep the cores from halting.
-
-    A virtual machine otherwise needs up to 50 µs for a wake-up.
-    """
-    rounds = f"--rounds={1 if short else 7}"
-    return Run("card", ("first",), 300, (
-        "for core in 0 1; do taskset -c $core chrt --idle 0 sh -c 'while :; do :; done' & done",
-        f"$PROGRAMS/first/card_commit --counts --seconds=0.05 {rounds}", "kill $(jobs -p)"))
-
-
 def _fallback(raft: str, short: bool) -> Run:
     handed = "MEMBER_HANDED=1 " * (raft == "hashicorp")
     return Run(f"fallback_{raft}", (raft,), 600, (
@@ -144,16 +132,8 @@ def _fallback(raft: str, short: bool) -> Run:
         f"--card=$MEMBERS/libhawser_card.so --cuts={1 if short else 20}",))
 
 
-def _rdma_instructions(short: bool) -> Run:
-    return Run("rdma_instructions", ("prefix",), 2100,
-               (f"tools/benchmark_rdma instructions{' --short' * short}",))
-
-
-def _groups(short: bool) -> Iterator[Run]:
-    yield Run("groups_overload", ("groups",), 300, (
-        f"$PROGRAMS/groups --cases=overload --groups={1000 if short else '1000,100000'} --peers=2 "
-        f"--seconds=0.3 --rounds={1 if short else 5}",))
-    yield Run("groups_raft_rs", ("prefix", "many-groups"), 600, tuple(
+def _raft_rs(short: bool) -> Run:
+    return Run("groups_raft_rs", ("prefix", "many-groups"), 600, tuple(
         "LD_LIBRARY_PATH=$PREFIX/lib $PROGRAMS/many-groups bench --memory --load-only "
         f"--tick-ms 20000 --groups {groups} --seconds 1 --rounds {2 if short else 5}"
         for groups in ((1000,) if short else (1000, 100000))))
@@ -173,6 +153,5 @@ def _draws(raft: str, short: bool) -> Run:
 def runs(short: bool) -> list[Run]:
     """Returns all runs in their order. The short forms only show that the commands work."""
     return [*_transport(short), *_rafts(short), *(_waits(raft, short) for raft in RAFTS),
-            _card(short), *(_fallback(raft, short) for raft in RAFTS),
-            _rdma_instructions(short), *_groups(short),
+            *(_fallback(raft, short) for raft in RAFTS), _raft_rs(short),
             *(_draws(raft, short) for raft in RAFTS)]

@@ -2,7 +2,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "bench/baselines/batch_stream.h"
-#include "bench/baselines/libraft_transport.h"
 #include "bench/c_interface/contestant.h"
 #include "google/protobuf/stubs/common.h"
 #include "grpcpp/grpcpp.h"
@@ -14,8 +13,6 @@ std::vector<Contestant> LibraryContestants() {
 #ifndef HAWSER_BENCH_ONLY_GRPC
       {"hawser_c", "hawser_poll through the C interface", true, false, true, false,
        MakeCInterfaceLeader, MakeCInterfaceFollower},
-      {"libraft", "C-Raft's TCP transport and libuv, on the member's thread", true, false, false,
-       false, MakeLibraftLeader, MakeLibraftFollower},
 #endif
       {"grpc_batch", "gRPC stream with all ready raftpb messages in each write", false, false,
        false, false, MakeBatchLeader, MakeBatchFollower},

@@ -1,8 +1,8 @@
 #ifndef HAWSER_BENCH_BASELINES_LIBRARY_CONTESTANTS_H_
 #define HAWSER_BENCH_BASELINES_LIBRARY_CONTESTANTS_H_
 
-// The contestants that need gRPC's library, C-Raft or the C interface. CMake builds only those with
-// gRPC's library, and only with HAWSER_BENCH_GRPC.
+// The contestants that need gRPC's library or the C interface. CMake builds only those with gRPC's
+// library, and only with HAWSER_BENCH_GRPC.
 
 #include <string>
 #include <vector>

@@ -37,17 +37,14 @@ CATCH_UP_POLL_S = 0.001
 CARD_ADDRESS = "192.0.2.1"
 
 
-def over_rdma(program: Program, addresses: tuple[str, ...]) -> Program:
-    """Returns a program that cannot fall back to gRPC, which would falsify its row."""
-    return replace(program, rdma_addresses=addresses,
-                   options={**program.options, "link_policy": "rdma"})
-
-
 def over_card(program: Program, library: Path) -> Program:
-    """Returns a program that polls under load, as a member with a core of its own should."""
-    options = {"rdma_spin_us_max": "500", **program.options}
-    card = Card(library, strict=False)
-    return over_rdma(replace(program, card=card, options=options), (CARD_ADDRESS,))
+    """Returns a program that polls under load, as a member with a core of its own should.
+
+    The program cannot fall back to gRPC, which would falsify its row.
+    """
+    options = {"rdma_spin_us_max": "500", **program.options, "link_policy": "rdma"}
+    return replace(program, card=Card(library, strict=False), rdma_addresses=(CARD_ADDRESS,),
+                   options=options)
 
 
 class Contestant:

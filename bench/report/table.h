@@ -36,14 +36,6 @@ std::string ByteSize(size_t bytes);
 // Returns the median. `values` must not be empty.
 double Median(std::vector<double> values);
 
-// Returns the median of a member of the results. `results` must not be empty.
-template <typename Result, typename T>
-double MedianOf(const std::vector<Result>& results, T Result::*member) {
-  std::vector<double> values;
-  for (const Result& result : results) values.push_back(static_cast<double>(result.*member));
-  return Median(std::move(values));
-}
-
 // One of two equal contestants wins all of five rounds in 6 % of the runs.
 inline constexpr int kRatioRoundsMin = 5;
 

@@ -2,12 +2,10 @@
 
 #include <fcntl.h>
 #include <sys/prctl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <cerrno>
 #include <csignal>
-#include <cstdio>
 #include <fstream>
 
 #include "bench/support/placement.h"
@@ -45,23 +43,6 @@ absl::StatusOr<pid_t> StartSelf(const std::vector<std::string>& arguments,
   if (pid == 0) BecomeMember(parent, fd, child_fd, cores, argv.data());
   if (pid < 0) return absl::ErrnoToStatus(errno, "fork");
   return pid;
-}
-
-pid_t Fork(const std::function<bool()>& work) {
-  const pid_t pid = fork();
-  if (pid != 0) return pid;
-  prctl(PR_SET_PDEATHSIG, SIGKILL);
-  const bool succeeded = work();
-  std::fflush(nullptr);
-  _exit(succeeded ? 0 : 1);
-}
-
-bool ExitedWell(pid_t pid, double* cpu_seconds) {
-  int status = 0;
-  rusage usage = {};
-  if (wait4(pid, &status, 0, &usage) != pid) return false;
-  if (cpu_seconds != nullptr) *cpu_seconds += CpuSeconds(usage);
-  return WIFEXITED(status) && WEXITSTATUS(status) == 0;
 }
 
 double CpuSeconds(const rusage& usage) {

@@ -7,7 +7,6 @@
 #include <sys/resource.h>
 #include <sys/types.h>
 
-#include <functional>
 #include <string>
 #include <vector>
 
@@ -21,15 +20,6 @@ namespace hawser::bench {
 // child inherits no descriptor that is closed on exec. The caller must wait for the child.
 absl::StatusOr<pid_t> StartSelf(const std::vector<std::string>& arguments,
                                 const std::vector<int>& cores, int fd, int child_fd);
-
-// Runs `work` in a child process, which exits with status 0 if `work` returns true. The caller must
-// call ExitedWell().
-// REQUIRES: the process has one thread.
-pid_t Fork(const std::function<bool()>& work);
-
-// Waits until a child exits. Returns true if its status is 0. Adds its CPU time to `cpu_seconds` if
-// that is not null.
-bool ExitedWell(pid_t pid, double* cpu_seconds = nullptr);
 
 // Returns the CPU time in `usage`, in user mode and in the kernel.
 double CpuSeconds(const rusage& usage);

@@ -19,16 +19,6 @@ _CODECS = {
     ("msgapp_v2", "1"): "etcd's stream format",
     ("protobuf", "1"): "protobuf",
 }
-_CARD = {
-    "both nodes poll": "`spin_us` = 200, commits back to back",
-    "both poll, with encryption": "`spin_us` = 200, with encryption",
-    "Send from another thread": "no `spin_us`, back to back, `Send` from another thread",
-    "descriptor and PollOnce, 100 us between commits":
-        "no `spin_us`, 100 µs between commits, descriptor and `PollOnce`",
-    "descriptor and Poll, which sleeps for the response":
-        "100 µs between commits, with `Poll`, so that the leader sleeps too",
-    "the same over gRPC": "100 µs between commits, over gRPC on loopback, with `PollOnce`",
-}
 
 
 def origin(read: Read) -> str:
@@ -83,16 +73,3 @@ def codec(read: Read) -> str:
     result = load(read, "codec")
     return table(("one entry of 64 bytes", "bytes added", "ns to encode", "ns to decode"),
                  ([words, *cells(*key)] for key, words in _CODECS.items())) + footer(read, result)
-
-
-def card(read: Read) -> str:
-    result = load(read, "card")
-    return table(
-        ("one commit of 64 bytes, one follower", "median, µs"),
-        ([words, rounded(find(result.tables[0], name)["p50 us"])] for name, words in _CARD.items())
-    ) + footer(read, result)
-
-
-def rdma_instructions(read: Read) -> str:
-    """Returns only the link, because the stored tables need no change to be read."""
-    return footer(read, load(read, "rdma_instructions"))

@@ -1,14 +1,6 @@
-"""Makes the tables about many groups in bench/RESULTS.md from stored results."""
+"""Makes the table about many groups in bench/RESULTS.md from stored results."""
 
-from stored_results import Read, Row, find, footer, load, rounded, table, tenths, whole
-
-
-def overload(read: Read) -> str:
-    result = load(read, "groups_overload")
-    return table(
-        ("groups", "millions of heartbeats per second, under overload"),
-        ([whole(row["groups"]), tenths(row["delivered"])]
-         for row in result.tables[0])) + footer(read, result)
+from stored_results import Read, Row, find, footer, load, rounded, table, whole
 
 
 def raft_rs(read: Read) -> str:

@@ -96,11 +96,6 @@ def rounded(number: "str | float") -> str:
     return whole(value) if value >= 100 else f"{value:.1f}"
 
 
-def tenths(text: str) -> str:
-    """Rounds each number in a text to one decimal, because the second differs in the next run."""
-    return re.sub(r"\d+\.\d+", lambda number: f"{float(number[0]):.1f}", text)
-
-
 def range_of(verdict: str) -> str:
     """Returns the range of a printed ratio, in parentheses if the ratio is not resolved."""
     span = re.search(r"[\d.]+ to [\d.]+", verdict)

@@ -36,7 +36,7 @@ class FirstBenchmarkTest(unittest.TestCase):
         names = "\n".join(name for name, _, _ in rows)
         left_out = " ".join(report.partition("Left out: ")[2].split())
         for row, subject, count in (("outage", "outage", 1), ("codec:", "rates", 4),
-                                    ("JSON", "compression", 2), ("heartbeat", "heartbeats", 2),
+                                    ("JSON", "compression", 2),
                                     ("C-Raft commits/s", "RDMA", 4), ("30 ms path", "long path", 1),
                                     ("RDMA, TLS", "RaftNetwork", 6),
                                     ("gRPC, TLS", "RaftNetwork", 6),

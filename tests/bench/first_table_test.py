@@ -135,18 +135,6 @@ class FirstTableTest(unittest.TestCase):
             run("FAILED leader: a write is missing")
         self.assertIn("\nFAILED leader: a write is missing", failure.exception.output)
 
-    def test_heartbeats_on_a_link_that_was_not_full_get_a_note_and_no_factor(self):
-        def report(load):
-            output = ("| contestant | p50 ms | load MB/s |\n|-|-|-|\n"
-                      f"| hawser | 2 | {load} |\n| two_tcp | 3 | 119 |\n")
-            row = first_rows.heartbeat_row(1000, [output] * 5)
-            return " ".join(first_table.report({"": [row]}, is_busy=False).split())
-
-        self.assertNotIn("not comparable", report(118))
-        self.assertIn("1.50x better", report(118))
-        self.assertNotIn("x better", report(75))
-        self.assertIn("Hawser's data filled 60% of the link, and the baseline's 95%", report(75))
-
 
 if __name__ == "__main__":
     unittest.main()

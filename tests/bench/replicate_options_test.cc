@@ -53,11 +53,11 @@ TEST(ReplicateOptionsTest, CasesAreSortedByEntrySizeDepthAndContestant) {
   ReplicateFlags flags;
   flags.entry_bytes = {"64", "4096"};
   flags.depth = {"1", "16"};
-  flags.contestants = {"grpc_batch", "libraft"};
+  flags.contestants = {"grpc_batch", "etcd"};
   const absl::StatusOr<ReplicateOptions> options = ParseReplicateOptions(flags, kMachine);
   ASSERT_TRUE(options.ok()) << options.status();
   ASSERT_EQ(options->workloads.size(), 8u);
-  EXPECT_EQ(options->workloads[1].contestant(), "libraft");
+  EXPECT_EQ(options->workloads[1].contestant(), "etcd");
   EXPECT_EQ(options->workloads[1].depth(), 1);
   EXPECT_EQ(options->workloads[2].depth(), 16);
   EXPECT_EQ(options->workloads[4].entry_bytes(), 4096u);

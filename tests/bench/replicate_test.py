@@ -5,7 +5,6 @@ import json
 import os
 import pathlib
 import re
-import select
 import subprocess
 import signal
 import socket
@@ -22,7 +21,6 @@ STREAMDUMP = sys.argv.pop(1)
 
 MSG_APP = 3
 MSG_APP_RESP = 4
-PROTOCOL_VERSION = 4
 SERVE_PORT = 7400
 
 
@@ -44,19 +42,6 @@ def is_open(host: str, source: str) -> bool:
     with socket.socket() as probe:
         probe.bind((source, 0))
         return probe.connect_ex((host, SERVE_PORT)) == 0
-
-
-def field(number: int, value: "int | bytes") -> bytes:
-    """Encodes a field of a protocol buffer whose value or length is below 128."""
-    if isinstance(value, int):
-        return bytes([number << 3, value])
-    return bytes([number << 3 | 2, len(value)]) + value
-
-
-def libraft_heartbeat(host: str, port: int) -> bytes:
-    """Returns C-Raft's handshake of server 1 at the given address, and an empty append."""
-    address = f"{host}:{port}".encode()
-    return struct.pack("<3Q24s8Q", 1, 1, 24, address, 1, 48, 1, 0, 0, 0, 0, 0)
 
 
 def members_of(pid):
@@ -262,7 +247,7 @@ class ReplicateTest(unittest.TestCase):
     def test_every_contestant(self):
         done, results, path = self.run_to_json("--entries=100", "--rounds=2", "--depth=1,16")
         contestants = {case["workload"]["contestant"] for case in results["summary"]}
-        self.assertLessEqual({"tcp", "tcp_poll", "etcd", "libraft", "hawser", "hawser_poll",
+        self.assertLessEqual({"tcp", "tcp_poll", "etcd", "hawser", "hawser_poll",
                               "hawser_c", "tcp_short", "grpc_batch"}, contestants)
         self.assertEqual(len(results["summary"]), 2 * len(contestants))
         self.assertEqual(len(results["measurements"]), 4 * len(contestants))
@@ -376,7 +361,7 @@ class ReplicateTest(unittest.TestCase):
             self.check_measurements(results)
 
     def test_appends_that_arrive_together_share_a_sync(self):
-        for contestant in ("hawser", "hawser_poll", "tcp", "tcp_poll", "etcd", "libraft",
+        for contestant in ("hawser", "hawser_poll", "tcp", "tcp_poll", "etcd",
                            "grpc_batch", "hawser_c", "hawser_shared", "hawser_network",
                            "tcp_network", "tcp_merged_network", "grpc_batch_network"):
             with self.subTest(contestant):
@@ -416,30 +401,6 @@ class ReplicateTest(unittest.TestCase):
         self.assertIn("refused a connection from 127.0.0.1", serving.stderr.readline())
         for hosts in ("127.0.0.2", "127.0.0.2,0.0.0.0", "127.0.0.2,leader"):
             self.check_refused("and that of the leader", f"--serve={hosts}")
-
-    def start_follower(self, contestant: bytes) -> int:
-        """Starts a follower at 127.0.0.2 as the leader 127.0.0.1 does, and returns its port."""
-        self.serve("127.0.0.1")
-        control = self.enterContext(
-            socket.create_connection(("127.0.0.2", SERVE_PORT), 60, ("127.0.0.1", 0)))
-        workload = field(1, contestant) + b"".join(field(n, 1) for n in (2, 3, 4, 5, 7, 8, 9))
-        setup = field(1, field(1, PROTOCOL_VERSION) + field(2, workload) + field(3, 2) +
-                      field(4, b"127.0.0.2"))
-        control.sendall(struct.pack("I", len(setup)) + setup)
-        size, = struct.unpack("I", control.recv(4, socket.MSG_WAITALL))
-        response = control.recv(size, socket.MSG_WAITALL)
-        # The last field is Response.port, whose tag is 0x38.
-        port, = re.findall(rb"\x38([\x80-\xff]+[\x00-\x7f])\Z", response)
-        return sum((byte & 127) << 7 * i for i, byte in enumerate(port))
-
-    def test_libraft_follower_dials_only_its_leader(self) -> None:
-        port = self.start_follower(b"libraft")
-        other = self.enterContext(socket.create_server(("127.0.0.12", 0)))
-        leader = self.enterContext(socket.create_server(("127.0.0.1", 0)))
-        for server in (other, leader):
-            data = self.enterContext(socket.create_connection(("127.0.0.2", port), 60))
-            data.sendall(libraft_heartbeat(*server.getsockname()))
-        self.assertEqual(select.select([other, leader], [], [], 60)[0], [leader])
 
     def test_follower_on_another_host_gets_no_path(self) -> None:
         self.serve("127.0.0.1")

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "bench/card/commit/node.h"
+#include "tests/bench/card/node.h"
 #include "transport/options.h"
 
 namespace hawser::card {

@@ -1,4 +1,4 @@
-#include "bench/card/commit/node.h"
+#include "tests/bench/card/node.h"
 
 #include <sys/epoll.h>
 #include <unistd.h>
