@@ -10,10 +10,10 @@ import sys
 
 import parts
 
-# The files that no C++ target has: those that need NuRaft, which nuraft_test.py checks, the
-# plugin of clang-tidy itself, and the optional programs that bench/rdma_instructions.py builds.
+# The files that no C++ target has: those that need NuRaft, which nuraft_test.py checks, and the
+# plugin of clang-tidy itself.
 WITHOUT_TARGET = ("build_defs/skip_system_headers.cc", "examples/counter.cc",
-                  "tests/adapters/nuraft/", "tests/situations/nuraft/", "bench/rdma_libraries/")
+                  "tests/adapters/nuraft/", "tests/situations/nuraft/")
 
 
 def lines_of(*command: str) -> set[str]:

@@ -81,8 +81,7 @@ THREAD_STARTERS = {
 # Directories in which headers of a library may be included.
 LIBRARY_HEADERS = {
     ("infiniband/", "rdma/"): ("transport/link/rdma/", "tools/card/", "tests/tools/card/",
-                               "bench/rdma_libraries/", "bench/check/own_cuts.cc",
-                               "tests/bench/planted_faults.cc"),
+                               "bench/check/own_cuts.cc", "tests/bench/planted_faults.cc"),
     ("uv.h", "raft.h", "raft/"): ("adapters/libraft/libraft.h", "tests/adapters/"),
     ("grpcpp/", "grpc/"): ("admin/", "bench/", "tools/", "tests/"),
     ("nghttp2/",): ("transport/link/grpc/",),
