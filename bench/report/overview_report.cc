@@ -178,7 +178,7 @@ std::string FormatOverview(const Results& run) {
       OverviewTables(rows), "\n", WhatWasMeasured(run), "\n", WhoWon(run, rows),
       FormatWarnings(run),
       "\nIn Hawser's source tree:\n"
-      "All transports, including gRPC streams and C-Raft's: tools/benchmark --full\n"
+      "All transports, including gRPC streams: tools/benchmark --depth=1,256\n"
       "RDMA on an emulated card: tools/benchmark --card; on your cards: --check=OWN,OTHER\n");
 }
 

@@ -68,8 +68,8 @@ class FirstBenchmarkTest(unittest.TestCase):
 
     def test_card_is_built_and_carries_commits(self) -> None:
         output = self.run_program(f"{ROOT}/tools/benchmark", "--card", "--rounds=1",
-                                  "--seconds=0.01", "--cases=loop=poll")
-        self.assertRegex(output, r"\| loop=poll +\| +[\d.]+ \|")
+                                  "--entries=100", "--depth=1", "--contestants=hawser_rdma,tcp")
+        self.assertRegex(output, r"\| hawser_rdma \(emulated\) +\| +[\d.]+ \|")
 
 
 if __name__ == "__main__":

@@ -146,7 +146,7 @@ TEST(OverviewTest, ReportNamesTheLoadAndOtherCommandsInAtMost100Columns) {
   const std::string text = OverviewOf(InEachRound(1'200'000, 1'500'000, 800'000));
   EXPECT_THAT(text, HasSubstr("log entries of 64 bytes to 2 followers"));
   EXPECT_THAT(text, HasSubstr("At 10,000 entries per second"));
-  EXPECT_THAT(text, HasSubstr("tools/benchmark --full"));
+  EXPECT_THAT(text, HasSubstr("tools/benchmark --depth=1,256"));
   EXPECT_THAT(text, HasSubstr("tools/benchmark --card"));
   for (const absl::string_view line : absl::StrSplit(text, '\n')) {
     EXPECT_LE(line.size(), 100U) << line;
