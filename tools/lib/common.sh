@@ -28,16 +28,12 @@ need_disk() {
     "needed in $1: $2 MB; free: $free_mb MB" "Free some space and run the command again."
 }
 
-# bazel_build_optimized ARGUMENT...: runs `bazel build` with optimization.
-bazel_build_optimized() {
-  bazel build --config=opt --color=no --curses=no --show_progress_rate_limit=10 "$@"
-}
-
 # build_optimized TARGET...: builds the targets with optimization, and sets `directory` to Bazel's
 # directory of optimized programs. Exits with an error if the build fails.
 build_optimized() {
   need_disk "${HOME:-/root}/.cache" 2000 "the build"
-  bazel_build_optimized "$@" || die "cannot build $*" "The compiler's messages are above."
+  bazel build --config=opt --color=no --curses=no --show_progress_rate_limit=10 "$@" ||
+    die "cannot build $*" "The compiler's messages are above."
   directory=$(bazel info --config=opt bazel-bin 2> /dev/null)
   # A debug build must not be measured.
   [[ $directory == *-optopt/bin ]] ||

@@ -14,7 +14,8 @@ class AdminServer::Impl {
 absl::StatusOr<std::unique_ptr<AdminServer>> AdminServer::Start(Transport* transport,
                                                                 const AdminOptions& options) {
   return absl::UnimplementedError(
-      "the benchmark was built without the admin server; run tools/benchmark --full");
+      "the benchmark was built without the admin server; use "
+      "'bazel run --config=opt //bench:replicate'");
 }
 
 AdminServer::~AdminServer() = default;
