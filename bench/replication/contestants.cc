@@ -1,5 +1,6 @@
 #include "bench/replication/contestants.h"
 
+#include "absl/strings/str_cat.h"
 #include "bench/baselines/library_contestants.h"
 #include "bench/baselines/tcp_contestants.h"
 #include "bench/contestants/hawser.h"
@@ -59,6 +60,14 @@ std::vector<Contestant> ListContestants() {
 const std::vector<Contestant>& AllContestants() {
   static const auto* const contestants = new std::vector<Contestant>(ListContestants());
   return *contestants;
+}
+
+std::string ContestantsHelp() {
+  std::string text = "contestants to run; default: all that can run here. This build has:";
+  for (const Contestant& each : AllContestants()) {
+    absl::StrAppend(&text, "\n", each.name, ": ", each.description, ".");
+  }
+  return text;
 }
 
 const Contestant* FindContestant(absl::string_view name) {

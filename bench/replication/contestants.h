@@ -14,6 +14,9 @@ namespace hawser::bench {
 // Returns all contestants in the order of the results table.
 const std::vector<Contestant>& AllContestants();
 
+// Returns the help of --contestants, with a line for each contestant.
+std::string ContestantsHelp();
+
 // Returns nullptr if no contestant has this name.
 const Contestant* FindContestant(absl::string_view name);
 

@@ -3,7 +3,7 @@
 //
 //     bazel run --config=opt //bench:replicate
 //
-// See docs/benchmarking.md for what is measured and how to read the results.
+// docs/benchmarking.md describes its use, and docs/internals/benchmarks.md the method.
 
 #include <sys/stat.h>
 
@@ -30,6 +30,7 @@
 #include "bench/check/check.h"
 #include "bench/check/check_node.h"
 #include "bench/replication/cluster.h"
+#include "bench/replication/contestants.h"
 #include "bench/replication/host.h"
 #include "bench/replication/member.h"
 #include "bench/replication/member_process.h"
@@ -62,7 +63,8 @@ ABSL_FLAG(
     "others must run this program with --serve=OWN,LEADER");
 ABSL_FLAG(std::vector<std::string>, serve, {},
           "IP addresses of this machine and of the leader's, which is the only one that may start "
-          "followers here");
+          "followers here. During a run, the measured ports accept anyone, and the keys of --tls "
+          "travel in plain text");
 ABSL_FLAG(std::string, line, "",
           "rate of a network line between the leader and the followers, which all run on this "
           "machine, for example 1gbit; needs root privileges");
@@ -84,11 +86,11 @@ ABSL_FLAG(int, rounds, 5, "number of rounds; each round runs all measurements on
 ABSL_FLAG(int, turns, 1,
           "number of measurements of each case in a round. With more than one, all clusters of a "
           "round run at once and take turns, so that short measurements meet the same noise");
-ABSL_FLAG(std::vector<std::string>, contestants, {},
-          "contestants to run; default: all that can run here");
+ABSL_FLAG(std::vector<std::string>, contestants, {}, hawser::bench::ContestantsHelp());
 ABSL_FLAG(std::string, placement, "",
-          "how processes are placed on cores: one, split, spin or free; default: one, or free with "
-          "several hosts");
+          "how processes are placed on cores: one (all on one core), split (one for the leader and "
+          "one for the followers), spin (each polls on its own) or free; default: one, or free "
+          "with several hosts");
 ABSL_FLAG(
     std::string, storage, "none",
     "what followers do with entries before they respond: none, copy, write (to a file), or sync "

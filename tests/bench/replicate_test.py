@@ -544,6 +544,11 @@ class ReplicateTest(unittest.TestCase):
             self.assertIn(f"hawser-bench {results['version']}", output)
         self.assertNotIn("commit unknown", done.stdout)
 
+    def test_help_describes_the_contestants(self) -> None:
+        text = replicate("--help").stdout
+        self.assertRegex(text, r"\n +hawser_rdma_network: Hawser over RDMA")
+        self.assertRegex(text, r"\n +grpc_batch: gRPC stream")
+
     def test_debug_build_is_refused(self):
         done = subprocess.run([REPLICATE, "--entries=10", "--rounds=1", "--depth=1",
                                "--contestants=grpc_batch"], check=False, text=True,
