@@ -25,6 +25,8 @@ FAULTS = ratios.ROUNDS_MIN
 GAP_MS = 300
 # At this many writes a second, all members sleep between two of them.
 OCCASIONAL_RATE = 2000
+# Each group has one entry in flight. A commit then takes milliseconds, so a turn must be longer.
+MANY_GROUPS = ("--groups=1000", "--threads=4", "--depth=1000", "--seconds=0.2")
 NETWORKS = {"RDMA": "hawser_rdma_network", "gRPC": "hawser_network"}
 # The words for each rival of RaftNetwork, with a place for the version of gRPC.
 RIVALS = {"grpc_batch_network": "gRPC library {}", "tcp_network": "TCP with protobuf"}
@@ -162,16 +164,16 @@ def _card_for_polling(programs: Path) -> Path:
     return card
 
 
-def _network_rows(programs: Path, unit: str, load: str, flag: str) -> dict[str, list[Row]]:
+def _network_rows(programs: Path, unit: str, load: str, *flags: str) -> dict[str, list[Row]]:
     """Returns the rows of RaftNetwork on both links for each rival, for a time in us or a rate."""
     is_rate, turns_per_start = unit.endswith("/s"), 5
     card = _card_for_polling(programs)
     with tempfile.TemporaryDirectory() as directory:
         series, _, libraries = _replicate(
-            programs, "entries_per_second" if is_rate else "p50_us", flag,
+            programs, "entries_per_second" if is_rate else "p50_us",
             f"--contestants={','.join((*NETWORKS.values(), *RIVALS))}", "--tls",
             "--entry_bytes=256", "--placement=split", "--storage=copy", "--seconds=0.05",
-            "--rounds=5", f"--turns={turns_per_start}",
+            "--rounds=5", f"--turns={turns_per_start}", *flags,
             variables=(f"HAWSER_CARD={directory}", f"LD_PRELOAD={card}"))
     version = re.findall(r"gRPC (\d+\.\d+)", libraries)[0]
 
@@ -193,16 +195,21 @@ def raft_network(programs: Path) -> list[Row]:
     a peer in one write, and parse into one object. The leader has one core, and the followers share
     another. With many clients, most of Hawser's gain comes from merging a Ready's appends and
     responses, which the rivals do not do. bench/RESULTS.md also has TCP that merges them.
+
+    With 1,000 groups, Hawser's members use RaftGroups, and all members have four threads. The
+    rivals then have a connection for each thread and peer.
     """
     loads = (_network_rows(programs, "commit in us", "1 client", "--depth=1"),
              _network_rows(programs, "commits/s", "64 clients", "--depth=64"),
+             _network_rows(programs, "commits/s", "1,000 groups", *MANY_GROUPS),
              _network_rows(programs, "commit in us", "occasional", f"--rate={OCCASIONAL_RATE}"))
     *others, last = (row for rival in RIVALS for load in loads for row in load[rival])
     note = ("In the rows with TLS, three members use RaftNetwork with its defaults, on RDMA or on "
-            "Hawser's own gRPC link. The rivals are a stream of batches over gRPC's library, and "
-            "hand-written TCP. Entries have 256 bytes. Occasional writes are "
-            f"{OCCASIONAL_RATE:,} a second, and their time includes waking the leader. The speed "
-            "of gRPC's library depends on its build; --conda measures a current one.")
+            "Hawser's own gRPC link. With groups, they use RaftGroups on four threads. The rivals "
+            "are a stream of batches over gRPC's library, and hand-written TCP. Entries have 256 "
+            f"bytes. Occasional writes are {OCCASIONAL_RATE:,} a second, and their time includes "
+            "waking the leader. The speed of gRPC's library depends on its build; --conda "
+            "measures a current one.")
     return [*others, last._replace(note=f"{note} {last.note}")]
 
 

@@ -57,16 +57,16 @@ def _compare(table: str, raft: str, contests: tuple[str, ...], flags: str) -> Ru
     return Run(f"{table}_{raft}", (raft,), 600, (f"{_driver('compare.py', raft)} {names} {flags}",))
 
 
-def _headlines(name: str, build: str, repeats: int) -> Run:
-    command = f"bench/first_table.py $PROGRAMS/{build} --headlines"
-    return Run(name, (build,), 600, (command,) * repeats, tables_min=repeats)
+def _headlines(name: str, build: str, short: bool) -> Run:
+    command, repeats = f"bench/first_table.py $PROGRAMS/{build} --headlines", 1 if short else 5
+    return Run(name, (build,), 900, (command,) * repeats, tables_min=repeats)
 
 
 def _transport(short: bool) -> Iterator[Run]:
     yield Run("first_table", ("first",), 600, ("bench/first_table.py $PROGRAMS/first",),
               keeps_text=True)
-    yield _headlines("headlines", "first", 1 if short else 5)
-    yield _headlines("headlines_conda", "conda", 1 if short else 3)
+    yield _headlines("headlines", "first", short)
+    yield _headlines("headlines_conda", "conda", short)
     flags = "--seconds=0.02 " + ("--turns=2 --rounds=1" if short else "--turns=10 --rounds=7")
     yield Run("commits", ("replicate",), 300, tuple(
         f"$PROGRAMS/replicate --contestants={workload} {flags} --noprogress"

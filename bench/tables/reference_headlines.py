@@ -15,15 +15,23 @@ LIBRARY = "gRPC library"
 TCP = "TCP with protobuf"
 # The stored runs with Debian's libraries, and with those of conda-forge.
 _DEBIAN, _CONDA = "headlines", "headlines_conda"
+_GROUPS = "1,000 groups"
 # The words for each load, and the rows of tools/benchmark with a place for the link.
 _LOADS = {"one client": "commit in us, {}, TLS, 1 client",
           "64 clients": "commits/s, {}, TLS, 64 clients",
+          _GROUPS: "commits/s, {}, TLS, 1,000 groups",
           "occasional writes": "commit in us, {}, TLS, occasional"}
 _LINKS = ("RDMA", "gRPC")
 _CODEC = "codec: entries/s on 100 Mbit/s"
 _FORMATS = ("etcd's formats", "TCP with varints")
 # The results behind the sentences about the adapters.
 _ADAPTERS = (*(f"rates_{raft}" for raft in RAFTS), "syncs_libraft", "syncs_nuraft")
+
+
+def _loads(read: Read) -> dict[str, str]:
+    """Returns _LOADS, without the groups if no stored run has measured them."""
+    has_groups = any(_GROUPS in load(read, result).text for result in (_DEBIAN, _CONDA))
+    return {words: name for words, name in _LOADS.items() if has_groups or words != _GROUPS}
 
 
 def _rows(read: Read, result: str, name: str, baseline: str) -> list[Row]:
@@ -55,7 +63,8 @@ def speeds(read: Read, name: str, baseline: str) -> list[float]:
 
 def commit_speeds(read: Read, link: str, rival: str) -> list[float]:
     """Returns the median speed of each load on a link, relative to a rival."""
-    return [statistics.median(speeds(read, name.format(link), rival)) for name in _LOADS.values()]
+    return [statistics.median(speeds(read, name.format(link), rival))
+            for name in _loads(read).values()]
 
 
 def _figure(values: list[float]) -> str:
@@ -80,10 +89,11 @@ def _commits(read: Read) -> str:
     debian, conda = (
         _rows(read, result, _LOADS["one client"].format("gRPC"), LIBRARY)[0]["compared with"]
         .removeprefix(f"{LIBRARY} ") for result in (_DEBIAN, _CONDA))
+    loads = _loads(read)
     figures = table(
-        ("Hawser's speed ÷ the rival's", *_LOADS),
+        ("Hawser's speed ÷ the rival's", *loads),
         ([f"on {link}, against {words}",
-          *(_figure(speeds(read, name.format(link), rival)) for name in _LOADS.values())]
+          *(_figure(speeds(read, name.format(link), rival)) for name in loads.values())]
          for rival, words in ((LIBRARY, "gRPC's library"), (TCP, "TCP")) for link in _LINKS))
     return (f"{figures}\nEach figure against gRPC's library is the lower one of two, with Debian's "
             f"gRPC {debian} and with conda-forge's {conda}.\n")
@@ -110,7 +120,8 @@ def _runs_of(read: Read, result: str, rows: list[tuple[str, str]]) -> str:
 
 def runs(read: Read) -> str:
     """Returns each run of the rows that the README shows, for bench/RESULTS.md."""
-    library, tcp = ([(name.format(link), rival) for name in _LOADS.values() for link in _LINKS]
+    names = _loads(read).values()
+    library, tcp = ([(name.format(link), rival) for name in names for link in _LINKS]
                     for rival in (LIBRARY, TCP))
     debian = _runs_of(read, _DEBIAN, [*library, *tcp, *((_CODEC, each) for each in _FORMATS)])
     return (f"{debian}\nIn the following runs, all transports have the compiler and the libraries "

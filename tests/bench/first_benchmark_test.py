@@ -38,8 +38,8 @@ class FirstBenchmarkTest(unittest.TestCase):
         for row, subject, count in (("outage", "outage", 1), ("codec:", "rates", 4),
                                     ("JSON", "compression", 2),
                                     ("C-Raft commits/s", "RDMA", 4), ("30 ms path", "long path", 1),
-                                    ("RDMA, TLS", "RaftNetwork", 6),
-                                    ("gRPC, TLS", "RaftNetwork", 6),
+                                    ("RDMA, TLS", "RaftNetwork", 8),
+                                    ("gRPC, TLS", "RaftNetwork", 8),
                                     ("RDMA is cut", "fallback", 1)):
             self.assertEqual(names.count(row), 0 if subject in left_out else count, report)
         self.assertEqual(names.count("CPU us"), 2, report)

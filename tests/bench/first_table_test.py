@@ -108,9 +108,9 @@ class FirstTableTest(unittest.TestCase):
         rows = self.commit_rows(error="")
         self.assertEqual([(row.baseline, first_table.verdict(row)[0]) for row in rows],
                          [("gRPC library 1.83", each) for each in ("15.0x better", "3.0x better")]
-                         * 3 + [("TCP with protobuf", each)
-                                for each in ("10.0x better", "2.0x better")] * 3)
-        self.assertEqual([row.name for row in rows[:6]], [row.name for row in rows[6:]])
+                         * 4 + [("TCP with protobuf", each)
+                                for each in ("10.0x better", "2.0x better")] * 4)
+        self.assertEqual([row.name for row in rows[:8]], [row.name for row in rows[8:]])
 
     def test_round_with_a_fallback_is_left_out_for_the_baseline_too(self) -> None:
         rows = self.commit_rows(error="")

@@ -3,6 +3,7 @@
 
 import os
 import pathlib
+import re
 import sys
 import tempfile
 import unittest
@@ -13,6 +14,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.realpath(__file__)), "..
 import rerun  # noqa: E402
 import stored_runs  # noqa: E402
 from rerun import stored_results  # noqa: E402
+import reference_headlines  # noqa: E402
 
 PRINT_TABLE = r"printf 'progress\n| a | b |\n|---|--:|\n| 1 | 2 |\n'"
 
@@ -68,6 +70,25 @@ class RerunTest(unittest.TestCase):
         draws = [run for run in stored_runs.runs(short=False) if run.name.startswith("draws_")]
         self.assertEqual([[True, False]] * len(stored_runs.RAFTS),
                          [["--seed=" in command for command in run.commands] for run in draws])
+
+    def test_readme_needs_the_rows_of_many_groups_from_both_builds(self) -> None:
+        def table(*measured: str) -> str:
+            def read(path: str) -> str:
+                name = pathlib.Path(path).stem
+                text = (rerun.ROOT / path).read_text(encoding="utf-8").partition("\n")[2]
+                text = re.sub(r".*1,000 groups.*\n", "", text)
+                if name in measured:
+                    text = re.sub(r"(.*TLS, )64 clients +\|[^|]*\|[^|]*(.*\n)",
+                                  r"\g<0>\g<1>1,000 groups | 600 | 1,000 \2", text)
+                return stored_results.sealed(name, text)
+
+            return reference_headlines.transport(read)
+
+        both = table("headlines", "headlines_conda")
+        self.assertIn("| one client | 64 clients | 1,000 groups |", both)
+        self.assertEqual(len(re.findall(r"against (?:[^|]*\|){3} 0\.60 \|", both)), 4, both)
+        with self.assertRaisesRegex(ValueError, "run bench/rerun.py headlines_conda"):
+            table("headlines")
 
     def test_each_run_has_a_stored_result_and_builds(self):
         runs = stored_runs.runs(short=False)
