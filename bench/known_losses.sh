@@ -1,7 +1,7 @@
 # shellcheck shell=bash
-# The cases of "Where does Hawser lose?" in RESULTS.md, with their causes where they are known. The
-# function of each case runs both transports. It needs optimized members in the directory $MEMBERS
-# (docs/internals/benchmarks.md). In the root of the source tree:
+# The cases of "Where does Hawser lose?" in RESULTS.md, with their causes where they are known. Most
+# cases have a function that runs both transports. It needs optimized members in the directory
+# $MEMBERS (docs/internals/benchmarks.md). In the root of the source tree:
 #
 #     source bench/known_losses.sh
 #     MEMBERS=out/members loss_one_client

@@ -1,4 +1,4 @@
-"""Decides whether measurements tell two transports apart. See docs/benchmarking.md."""
+"""Decides whether measurements tell two transports apart (docs/internals/benchmarks.md)."""
 
 import math
 import statistics

@@ -39,7 +39,7 @@ double Median(std::vector<double> values);
 // One of two equal contestants wins all of five rounds in 6 % of the runs.
 inline constexpr int kRatioRoundsMin = 5;
 
-// The median of the ratios within each round, and its range (docs/benchmarking.md).
+// The median of the ratios within each round, and its range (docs/internals/benchmarks.md).
 struct Ratio {
   // True if the rounds tell the two contestants apart.
   bool IsResolved() const { return rounds >= kRatioRoundsMin && (low > 1 || high < 1); }
