@@ -116,6 +116,12 @@ loss_etcd_uplink() {
   draw etcd 938085 --own="$MEMBERS/etcd_own" --fix "$PLAIN"
 }
 
+# Case: etcd with large entries on a long path with jitter
+# The cause is not known.
+loss_etcd_large_entries() {
+  draw etcd 928960 --own="$MEMBERS/etcd_own" --fix event=snapshot,full_load=0
+}
+
 # Case: large entries with BBR
 # BBR can stay in its startup phase and overflow the queue.
 loss_bbr() {
