@@ -1,4 +1,4 @@
-//! Tests large appends and full queues with a leader and a follower of raft-rs in one process.
+//! Tests large appends, snapshots and full queues with a leader and a follower of raft-rs in one process.
 
 use super::hawser::Hawser;
 use super::{Kind, Network};
@@ -167,4 +167,34 @@ async fn backlog_above_the_queue_crosses_the_link_about_once() {
         assert!(10 * follower.entries <= 13 * writes.len(), "{} entries have arrived", follower.entries);
         assert!(leader.rejections > 0, "the queue was never full");
     }
+}
+
+#[tokio::test]
+async fn large_snapshot_is_reported_when_it_has_arrived() {
+    let mut members = leader_and_follower(17230, [LIMIT, LIMIT]).await;
+    let mut sent =
+        Message { msg_type: MessageType::MsgSnapshot, from: 1, to: 2, term: 1, ..Default::default() };
+    sent.mut_snapshot().mut_metadata().index = 9;
+    sent.mut_snapshot().data = b"0123456".repeat(LIMIT).into();
+    assert_eq!(members[0].network.send_snapshot(7, sent.clone()), None);
+
+    let deadline = Instant::now() + Duration::from_secs(30);
+    let (mut arrived, mut result) = (None, None);
+    while arrived.is_none() || result.is_none() {
+        assert!(Instant::now() < deadline, "the snapshot has not ended");
+        for event in members.iter().flat_map(|member| member.inbox.try_iter().flatten()) {
+            match event {
+                Event::Snapshot { group: 7, mut message, path } => {
+                    message.mut_snapshot().data = std::fs::read(&path).unwrap().into();
+                    std::fs::remove_file(path).unwrap();
+                    arrived = Some(message);
+                }
+                Event::SnapshotEnded { node: 2, group: 7, status } => result = Some(status),
+                _ => {}
+            }
+        }
+        tokio::time::sleep(Duration::from_millis(2)).await;
+    }
+    assert!(arrived == Some(sent));
+    assert_eq!(result, Some(SnapshotStatus::Finish));
 }

@@ -9,7 +9,7 @@ mod hawser_test;
 
 use crate::server::{Inbox, Options};
 use ::hawser::{LeaderLoss, VoterState};
-use raft::prelude::{ConfState, Message};
+use raft::prelude::{ConfState, Message, SnapshotStatus};
 use std::fmt;
 use std::str::FromStr;
 
@@ -17,6 +17,11 @@ use std::str::FromStr;
 pub trait Network {
     /// Queues a message until the next flush.
     fn send(&mut self, group: u64, message: Message);
+    /// Sends a MsgSnapshot. Returns its result, or None if `Event::SnapshotEnded` will report that.
+    fn send_snapshot(&mut self, group: u64, message: Message) -> Option<SnapshotStatus> {
+        self.send(group, message);
+        Some(SnapshotStatus::Finish)
+    }
     /// Sends the queued messages without blocking. Returns the node and the group of each refused one that
     /// Raft must be notified of.
     fn flush(&mut self) -> Vec<(u64, u64)>;

@@ -97,13 +97,16 @@ impl Replica {
         }
         self.fail_writes_of_lost_term(outputs);
         let mut ready = self.node.ready();
-        let mut snapshot_receivers = Vec::new();
+        let mut snapshot_results = Vec::new();
         // The messages of a leader need not wait for its disk.
         for message in ready.take_messages() {
             if message.msg_type == MessageType::MsgSnapshot {
-                snapshot_receivers.push(message.to);
+                let to = message.to;
+                let result = outputs.network.send_snapshot(self.group, message);
+                snapshot_results.extend(result.map(|status| (to, status)));
+            } else {
+                outputs.network.send(self.group, message);
             }
-            outputs.network.send(self.group, message);
         }
         let group = self.group;
         outputs.after_sync.extend(ready.take_persisted_messages().into_iter().map(|each| (group, each)));
@@ -114,9 +117,8 @@ impl Replica {
         for entry in committed {
             self.apply(&entry, outputs)?;
         }
-        // These snapshots are as small as appends. If one is lost, the next probe finds that out.
-        for receiver in snapshot_receivers {
-            self.node.report_snapshot(receiver, SnapshotStatus::Finish);
+        for (to, status) in snapshot_results {
+            self.node.report_snapshot(to, status);
         }
         Ok(())
     }
