@@ -46,6 +46,7 @@ class Machines:
     def __init__(self, kv, docs, directory):
         self.kv = kv
         self.docs = docs
+        self.store_page = f"{docs}/../tools/kv_demo/README.md"
         self.directory = directory
         self.holders = {}
         self.servers = {}
@@ -100,15 +101,15 @@ class Machines:
         scripts = [ca]
         scripts += [re.sub(r"(node ?|/|10\.0\.0\.)7", rf"\g<1>{node}", leaf) for node in NODES]
         scripts.append(re.sub(r"URI:[^\\]*", "DNS:operator", leaf).replace("node7", "operator"))
-        scripts.append(code_block(f"{self.docs}/tutorial.md", "admin.token)"))
+        scripts.append(code_block(self.store_page, "admin.token)"))
         for script in scripts:
             script = script.replace("/etc/kv/", "")
             subprocess.run(["sh", "-ec", script], cwd=self.directory, check=True,
                            stderr=subprocess.DEVNULL)
 
     def start(self, node, *flags):
-        """Starts a server with the kv.conf of tutorial.md."""
-        conf = code_block(f"{self.docs}/tutorial.md", "--directory=/var/lib/kv")
+        """Starts a server with the kv.conf of the README of the store."""
+        conf = code_block(self.store_page, "--directory=/var/lib/kv")
         conf = conf.replace("--id=1", f"--id={node}")
         conf = re.sub(r"^(--\w+_address=10\.0\.0\.)1", rf"\g<1>{node}", conf, flags=re.M)
         conf = conf.replace("/var/lib/kv", f"{self.directory}/{node}")

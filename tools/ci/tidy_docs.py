@@ -6,7 +6,7 @@ import re
 import tidy_cpp
 
 # Pages in which every name in backquotes must exist.
-_PAGES_WITH_NAMES = ("docs/architecture.md",)
+_PAGES_WITH_NAMES = ("docs/architecture.md", "docs/internals/source_tree.md")
 
 _DECLARATION = re.compile(
     r"\b(?:class|struct|enum)\s+(?:class\s+)?(?:\w+::)*([A-Z]\w*)\s*(?:final\s*)?(?::[^;{}]*)?\{"
