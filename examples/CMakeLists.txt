@@ -23,6 +23,12 @@ if(TARGET hawser::admin${suffix})
   target_link_libraries(replicated_log PRIVATE hawser::admin${suffix})
 endif()
 
+# One of three members of a Raft over RaftNetwork, with TLS and the admin server.
+if(TARGET hawser::admin${suffix})
+  add_executable(raft_member raft_member.cc)
+  target_link_libraries(raft_member PRIVATE hawser::raft_network${suffix} hawser::admin${suffix})
+endif()
+
 # Three members of a Raft with a Ready loop, over RaftNetwork.
 find_package(Threads REQUIRED)
 add_executable(ready_loop ready_loop.cc)
