@@ -4,7 +4,7 @@
 //   g++ -std=c++17 ready_loop.cc $(pkg-config --cflags --libs hawser-raft-network) -pthread
 //   ./a.out
 //
-// toy_raft.h stands in for your port of etcd-raft. docs/plug_in.md adds TLS and the admin server.
+// toy_raft.h stands in for your port of etcd-raft. raft_member.cc adds TLS and the admin server.
 
 #include <atomic>
 #include <chrono>

@@ -95,7 +95,7 @@ class Machines:
 
     def create_certificates(self):
         """Runs the documented commands for each node and for the operator."""
-        commands = code_block(f"{self.docs}/security.md", "openssl req -x509")
+        commands = code_block(f"{self.docs}/production.md", "openssl req -x509")
         commands = commands.replace("orders", "kv-demo")
         ca, leaf = re.split(r"^(?=openssl req -newkey)", commands, maxsplit=1, flags=re.M)
         scripts = [ca]

@@ -6,10 +6,10 @@ import unittest
 
 import installed
 
-# The sources of each page or section. examples_test, go_test and rust_test compile them with an
-# installed Hawser and run them. tests/integration runs the recipes.
+# The sources of each page or section. examples_test, raft_member_test, go_test and rust_test
+# compile them with an installed Hawser and run them. tests/integration runs the recipes.
 SOURCES = {
-    "README.md": ("examples/ready_loop.cc",),
+    "README.md": ("examples/raft_member.cc",),
     "docs/c_api.md": ("examples/snapshot_pipe.c",),
     "docs/go.md": ("adapters/go/examples/echo/main.go",),
     "docs/hashicorp.md": ("adapters/go/hashicorp/example_test.go",),
@@ -17,7 +17,8 @@ SOURCES = {
                             "tests/integration/etcd_raft/sleeping_test.cc"),
     "docs/openraft.md": ("adapters/rust/hawser-openraft/examples/three_servers.rs",
                          "adapters/rust/hawser-openraft/tests/network/programs.rs"),
-    "docs/plug_in.md#Your own port, and tests without ports": (
+    "docs/raft_network.md": ("examples/raft_member.cc",),
+    "docs/raft_network_features.md#Your own port, and tests without ports": (
         "tests/integration/in_process.h", "tests/integration/raft_histories_test.cc"),
     "docs/rocksdb.md": ("examples/rocksdb_own_database.h", "examples/rocksdb_shard.h",
                         "examples/rocksdb_shared_database.h", "examples/shard_snapshots.h",

@@ -17,7 +17,7 @@ ROOT = Path(__file__).resolve().parents[2]
 
 
 class Library(NamedTuple):
-    """A row of the table "Libraries to link" in docs/packaging.md."""
+    """A row of the table "Libraries to link" in docs/reference/libraries.md."""
     cmake: list[str]
     pkg_config: list[str]
     label: str
@@ -25,7 +25,7 @@ class Library(NamedTuple):
 
 
 def documented_libraries() -> list[Library]:
-    text = Path("docs/packaging.md").read_text(encoding="utf-8")
+    text = Path("docs/reference/libraries.md").read_text(encoding="utf-8")
     libraries = []
     for row in re.findall(r"(?m)^\|.*\| `hawser::.*", text.partition("## Libraries to link")[2]):
         cmake, pkg_config, label, header = (

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tries a project that has the protobuf and the Abseil of conda-forge, as docs/packaging.md says.
+"""Tries a project that has the protobuf and the Abseil of conda-forge, as the manual says.
 
 Compiles the transport once, without optimization.
 """
@@ -94,7 +94,7 @@ class OwnProtobufTest(ProjectTest):
         self.assertRegex(output, r"without the admin server, .* gRPC .* protobuf 3\.21")
 
     def test_subproject_uses_the_libraries_of_the_project(self) -> None:
-        self.make_project("A project with its own protobuf")
+        self.make_project("CMake with your own protobuf")
         shutil.copy(f"{ROOT}/tests/integration/own_raft.proto", self.directory)
         Path(self.directory, "server.cc").write_text(SERVER)
         output = self.shell("cmake -S . -B build -G Ninja -DCMAKE_CXX_FLAGS=-DNDEBUG && "

@@ -41,7 +41,7 @@ class VersionsTest(unittest.TestCase):
         rows = re.findall(r"(?m)^(\w+) +(\S+)", read("tools/packaging/minimum_versions.txt"))
         self.assertTrue(rows)
         for name, version in rows:
-            self.assertIn(f"{name} {version}", read("docs/packaging.md"))
+            self.assertIn(f"{name} {version}", read("docs/reference/libraries.md"))
 
     def test_numbers_of_the_binary_interfaces(self) -> None:
         self.check("HAWSER_SOVERSION", "docs/packaging.md", r"`libhawser(\d+)`")

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Builds examples/hello.cc in other projects, as docs/packaging.md describes it.
+"""Builds examples/hello.cc in other projects, as docs/reference/libraries.md describes it.
 
 The projects get Hawser from a local repository with the files of this tree, and compile the whole
 transport without optimization. HAWSER_BAZEL_9 is the path of a later Bazel than Debian's, and
@@ -27,8 +27,8 @@ def run(*command: str, cwd: str = ROOT) -> str:
 
 
 def section(title: str) -> str:
-    """Returns the code blocks of a section of docs/packaging.md."""
-    with open("docs/code/packaging.md", encoding="utf-8") as file:
+    """Returns the code blocks of a section of docs/reference/libraries.md."""
+    with open("docs/code/reference/libraries.md", encoding="utf-8") as file:
         return file.read().partition(f"\n### {title}\n")[2].partition("\n##")[0]
 
 
@@ -51,7 +51,7 @@ class ProjectTest(unittest.TestCase):
         return run(*git, "rev-parse", "HEAD").strip()
 
     def make_project(self, title: str) -> None:
-        """Writes the files of a section of docs/packaging.md, and hello.cc, to a new directory.
+        """Writes the files of a section of the manual, and hello.cc, to a new directory.
 
         The section names each file in the line before its text.
         """
