@@ -57,8 +57,8 @@ const char* LaneName(Lane lane);
 // - MsgApp overtakes MsgSnap. The follower rejects the append because entries are missing, as after
 //   a lost snapshot. The snapshot is still useful when it arrives.
 // - MsgSnap overtakes any type in APPEND. The follower ignores an append that begins before its
-//   commit index. The other types do not depend on its log. docs/reference/message_changes.md
-//   covers the Rafts that lack this rule.
+//   commit index. The other types do not depend on its log. The READMEs of the adapters
+//   cover the Rafts that lack this rule.
 // - MsgProp, MsgTransferLeader, MsgForgetLeader and urgent types with over 1 KiB overtake MsgSnap.
 //   The reasons above apply. None of these messages depends on the follower's log.
 constexpr Lane LaneOfType(MessageType type) {

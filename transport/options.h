@@ -122,7 +122,7 @@ struct Options {
   // that the checks of the network miss, and cost 4 bytes and one pass over each frame.
   bool checksums = false;
   // Compresses the entries of appends and the bodies of snapshots on gRPC links
-  // (docs/production.md). Even with TLS, the sizes of compressed payloads can reveal something
+  // (docs/networks.md). Even with TLS, the sizes of compressed payloads can reveal something
   // about them, and with `stream` also about other entries (docs/security.md).
   Compression compression = Compression::kOff;
   // Delivers consecutive appends that have arrived together as one append, and only the last of
@@ -190,7 +190,7 @@ struct Options {
   uint64_t content_bytes_per_s_max = 0;
   uint64_t peer_content_bytes_per_s_max = 0;
   // How many snapshots this node receives and installs at a time, from all senders together.
-  // Further ones wait at their senders (docs/plug_in.md). From 4 to 1024.
+  // Further ones wait at their senders (docs/snapshots.md). From 4 to 1024.
   uint32_t incoming_snapshots_max = 16;
 
   // --- Queues and windows of each peer ---

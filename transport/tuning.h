@@ -1,13 +1,15 @@
 #ifndef HAWSER_TRANSPORT_TUNING_H_
 #define HAWSER_TRANSPORT_TUNING_H_
 
-// The part of the options that tests and benchmarks change, and applications normally do not.
+// The part of the options that tests and benchmarks change. Applications normally set only
+// rdma_spin_us_max and rdma_silent_ms.
 
 #include <cstdint>
 
 namespace hawser {
 
-// Limits and times of a node. Their defaults and effects can change with each version.
+// Limits and times of a node. Later versions keep the effects of rdma_spin_us_max and
+// rdma_silent_ms. The defaults and effects of the other values can change with each version.
 struct Tuning {
   // --- Sizes ---
 

@@ -630,7 +630,7 @@ int64_t hawser_payload_bytes_max(hawser_node* node, uint64_t peer, size_t entrie
 
 /* Counts `bytes` bytes that the program keeps for `group` and `peer`, such as appends that wait for
  * a disk, for memory_bytes_max. Returns an id for hawser_uncharge, or 0 if the group has used up
- * its share (docs/production.md): then refuse or drop the message, which Raft repeats. */
+ * its share (docs/reference/options.md): then refuse or drop the message, which Raft repeats. */
 uint64_t hawser_charge(hawser_node* node, uint64_t peer, uint64_t group, uint64_t bytes);
 
 /* Ends a charge. Has no effect if `id` is 0, or has already ended. */

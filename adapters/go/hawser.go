@@ -330,7 +330,7 @@ type Charge struct {
 }
 
 // Charge counts bytes that the program keeps for a group and a peer, such as appends that wait for a
-// disk. It returns false if the group has used up its share (docs/production.md), or the node is
+// disk. It returns false if the group has used up its share (docs/reference/options.md), or the node is
 // closed: then refuse or drop the message, which Raft repeats.
 func (n *Node) Charge(peer, group uint64, bytes int) (Charge, bool) {
 	id := C.hawser_charge(n.c, C.uint64_t(peer), C.uint64_t(group), C.uint64_t(bytes))

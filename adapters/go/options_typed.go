@@ -126,7 +126,7 @@ const CompressionOn Compression = "on"
 const CompressionStream Compression = "stream"
 
 // WithCompression sets compression. Compresses the entries of appends and the bodies of snapshots
-// on gRPC links (docs/production.md).
+// on gRPC links (docs/networks.md).
 func (o Options) WithCompression(value Compression) Options {
 	return o.with("compression", string(value))
 }

@@ -13,7 +13,7 @@
 //     ...  // Apply its committed entries, and call SetMembers after each change.
 //   }
 //
-// docs/plug_in.md is the guide, and examples/ready_loop.cc is a whole program.
+// docs/raft_network.md is the guide, and examples/raft_member.cc is a whole program.
 
 #include <chrono>
 #include <cstddef>

@@ -1,8 +1,8 @@
 #ifndef HAWSER_TESTS_INTEGRATION_IN_PROCESS_H_
 #define HAWSER_TESTS_INTEGRATION_IN_PROCESS_H_
 
-// The recipe of docs/plug_in.md for tests without ports, in which one thread runs all members.
-// Network is a RaftNetwork or a RaftGroups.
+// The recipe of docs/raft_network_features.md for tests without ports, in which one thread runs all
+// members. Network is a RaftNetwork or a RaftGroups.
 
 #include <sys/socket.h>
 

@@ -1,4 +1,5 @@
-// Tests that the recipe of docs/plug_in.md for tests gives the same history in each run.
+// Tests that the recipe of docs/raft_network_features.md for tests gives the same history in each
+// run.
 
 #include <gtest/gtest.h>
 

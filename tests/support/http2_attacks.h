@@ -23,7 +23,7 @@ struct Http2Attack {
 // Prints the name of the attack in messages of GoogleTest.
 inline void PrintTo(const Http2Attack& attack, std::ostream* out) { *out << attack.name; }
 
-// Returns the attacks that docs/security.md lists, except those that only wait.
+// Returns the attacks that docs/reference/attacks.md lists, except those that only wait.
 const std::vector<Http2Attack>& Http2Attacks();
 
 }  // namespace hawser

@@ -1,7 +1,7 @@
 #ifndef HAWSER_TESTS_INTEGRATION_ETCD_RAFT_MEMBER_H_
 #define HAWSER_TESTS_INTEGRATION_ETCD_RAFT_MEMBER_H_
 
-// etcd-raft over RaftNetwork, in the loop of docs/plug_in.md.
+// etcd-raft over RaftNetwork, in the loop of docs/raft_network.md.
 
 #include <cstddef>
 #include <cstdint>

@@ -1,5 +1,5 @@
 // Tests attacks on HTTP/2 against a whole node. The node must close and count each connection,
-// bound its memory, and not affect a correct peer. docs/security.md lists the attacks.
+// bound its memory, and not affect a correct peer. docs/reference/attacks.md lists the attacks.
 
 #include <gtest/gtest.h>
 

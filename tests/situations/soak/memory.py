@@ -1,4 +1,4 @@
-"""Compares the memory of a member with memory_bytes_max. See "Memory" in docs/production.md."""
+"""Compares the memory of a member with memory_bytes_max. See docs/reference/options.md."""
 
 import re
 

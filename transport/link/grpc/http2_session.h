@@ -166,10 +166,10 @@ struct Http2Event {
 // The state of one HTTP/2 connection. DataStreams handles the DATA frames of open streams, and
 // nghttp2 handles all other frames.
 //
-// Protects against floods of frames (docs/security.md). nghttp2 limits CONTINUATION frames,
-// settings, reset streams, and acknowledgements that the peer does not read. In addition, each
-// received frame uses up a part of a budget, which is refilled when data is sent or received. A
-// WINDOW_UPDATE frame that only returns what this node has sent is free.
+// Protects against floods of frames (docs/reference/attacks.md). nghttp2 limits CONTINUATION
+// frames, settings, reset streams, and acknowledgements that the peer does not read. In addition,
+// each received frame uses up a part of a budget, which is refilled when data is sent or received.
+// A WINDOW_UPDATE frame that only returns what this node has sent is free.
 //
 // Each open GrpcConnection owns one instance. Loop thread only. Performs no I/O and reads no clock.
 class Http2Session {

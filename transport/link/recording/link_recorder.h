@@ -2,7 +2,7 @@
 #define HAWSER_TRANSPORT_LINK_RECORDING_LINK_RECORDER_H_
 
 // Recordings contain the frames of one direction of one link. LinkRecorder writes them, and
-// RecordingReader reads them. docs/troubleshooting.md describes the format.
+// RecordingReader reads them. docs/reference/recordings.md describes the format.
 
 #include <cstddef>
 #include <cstdint>

@@ -92,8 +92,8 @@ impl Sender {
     }
 
     /// Counts bytes that the program keeps for a group and a peer, such as appends that wait for a disk, for
-    /// `memory_bytes_max`. Returns None if the group has used up its share (docs/production.md): then refuse
-    /// or drop the message, which Raft repeats.
+    /// `memory_bytes_max`. Returns None if the group has used up its share (docs/reference/options.md): then
+    /// refuse or drop the message, which Raft repeats.
     #[must_use]
     pub fn charge(&self, peer: u64, group: u64, bytes: usize) -> Option<Charge> {
         // SAFETY: the handle stays valid as long as the core.

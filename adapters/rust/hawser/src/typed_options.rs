@@ -188,7 +188,7 @@ impl Options {
     }
 
     /// Sets compression. Compresses the entries of appends and the bodies of snapshots on gRPC
-    /// links (docs/production.md).
+    /// links (docs/networks.md).
     #[must_use]
     pub fn compression(self, value: Compression) -> Self {
         self.set("compression", value.as_str())

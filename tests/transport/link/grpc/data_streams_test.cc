@@ -238,7 +238,7 @@ TEST_F(DataStreamsTest, RefusedCallIsResetWhenItsClientSendsData) {
   EXPECT_EQ(frames[0].ToBytes(), (Http2Frame{kHttp2Reset, 0, 3, BigEndian32(0)}.ToBytes()));
 }
 
-// docs/security.md allows 32 resets, and 4 more a second.
+// docs/reference/attacks.md allows 32 resets, and 4 more a second.
 TEST_F(DataStreamsTest, ClientMayResetOnlyFewStreams) {
   ASSERT_TRUE(Receive(Opening(kWindowMax)));
   uint32_t resets = 0;
