@@ -25,9 +25,6 @@ add_custom_target(replicate_proto DEPENDS ${proto_source} ${check_proto_source}
 file(GLOB support CONFIGURE_DEPENDS report/*.cc support/command_line.cc support/net*.cc
   support/placement.cc support/process.cc)
 add_library(bench_support STATIC ${support} ${proto_source} ${hawser_tree}/tools/flags/parse_flags.cc)
-if(BUILD_SHARED_LIBS)
-  target_sources(bench_support PRIVATE ${hawser_tree}/base/read_file.cc)  # Not exported.
-endif()
 hawser_benchmark(bench_support)
 target_compile_options(bench_support PRIVATE -Og)
 
