@@ -141,6 +141,8 @@ class MessageEncoder {
   const SlotState* last() const { return current_; }
   // Returns the state of `group`, or nullptr if there was no message of it, or it has no slot.
   const SlotState* StateOf(uint64_t group) const { return index_.StateOf(group); }
+  // Returns the number of the slot of `group`, or GroupIndex::kNotFound.
+  uint32_t NumberOf(uint64_t group) const { return index_.Find(group); }
   const SlotTable& slots() const { return slots_; }
   // Returns how many groups can have a slot in this epoch.
   uint32_t groups_max() const { return decoder_.groups_max; }
@@ -274,7 +276,7 @@ class MessageDecoder {
   // Returns the state of `group`, or nullptr if there was no message of it, or it has no slot.
   const SlotState* StateOf(uint64_t group) const { return index_.StateOf(group); }
   // Returns the last entry that `group` has at the sender, according to its last response to an
-  // append. Returns 0 if there was no response.
+  // append. Returns 0 if there was no response in the term of its slot.
   uint64_t ConfirmedIndex(uint64_t group) const;
   const SlotTable& slots() const { return slots_; }
 

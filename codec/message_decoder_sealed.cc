@@ -45,9 +45,9 @@ void MessageDecoder::Reset() {
 
 uint64_t MessageDecoder::ConfirmedIndex(uint64_t group) const {
   const SlotState* const state = StateOf(group);
-  if (state == nullptr) return 0;
+  if (state == nullptr || !state->has_index()) return 0;
   const auto hint = reject_hints_.find(group);
-  return state->rejected && hint != reject_hints_.end() ? hint->second : state->index;
+  return state->rejected() && hint != reject_hints_.end() ? hint->second : state->index;
 }
 
 uint64_t MessageDecoder::TakeCall(MessageView* message) {

@@ -15,6 +15,7 @@ void UpdateSlot(const MessageView& message, SlotState* slot) {
     case MessageType::kApp:
       slot->index = message.index;
       slot->commit = message.commit;
+      slot->mark = SlotMark::kAccepted;
       if (!message.entries.empty()) {
         slot->index = message.entries.back().index;
         slot->entry_zeros = message.entries.back().zero_fields;
@@ -22,12 +23,13 @@ void UpdateSlot(const MessageView& message, SlotState* slot) {
       break;
     case MessageType::kAppResp:
       slot->index = message.index;
-      slot->rejected = message.reject;
+      slot->mark = message.reject ? SlotMark::kRejected : SlotMark::kAccepted;
       break;
     case MessageType::kHeartbeat:
       slot->commit = message.commit;
-      break;
+      [[fallthrough]];
     case MessageType::kHeartbeatResp:
+      slot->MarkHeartbeat(message.type, message.term);
       break;
     default:
       return;

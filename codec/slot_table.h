@@ -14,10 +14,29 @@
 
 namespace hawser {
 
+// What a slot says about the log of its sender. Not part of the format.
+enum class SlotMark : uint8_t {
+  kAccepted,  // `index` is that of the last append, or of the last response to one.
+  kRejected,  // The last response to an append was a rejection.
+  kOutdated,  // `index` belongs to an earlier term.
+  kLeads,     // The sender has sent a heartbeat in this term, so `index` is outdated too.
+};
+
 // The state of one group (docs/reference/codec_format.md). `index` and `commit` change with every
 // message and are not adjacent, because a compiler may load two adjacent fields at once. Such a
 // load has to wait if one of them has just been stored.
 struct SlotState {
+  bool rejected() const { return mark == SlotMark::kRejected; }
+  bool has_index() const { return mark == SlotMark::kAccepted || rejected(); }
+  // Must be called with a heartbeat or its response, before `term` changes.
+  void MarkHeartbeat(MessageType type, uint64_t message_term) {
+    if (type == MessageType::kHeartbeat) {
+      mark = SlotMark::kLeads;
+    } else if (message_term != term) {
+      mark = SlotMark::kOutdated;
+    }
+  }
+
   uint64_t group = 0;
   uint64_t term = 0;
   uint64_t to = 0;
@@ -29,7 +48,7 @@ struct SlotState {
   uint32_t last_count = 0;
   uint16_t zero_fields = 0;
   uint8_t entry_zeros = 0;
-  bool rejected = false;  // The last response to an append was a rejection. Not part of the format.
+  SlotMark mark = SlotMark::kAccepted;
   uint64_t commit = 0;
 };
 

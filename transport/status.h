@@ -139,7 +139,8 @@ struct LogStatus {
   bool left = false;
   // True if the group has a list of members that lacks the peer or this node.
   bool not_member = false;
-  uint64_t led_term = 0;  // The last term in which the peer has sent an append to this node.
+  uint64_t led_term = 0;        // The last term in which the peer has sent an append to this node.
+  uint64_t confirmed_term = 0;  // The term of the response that has `confirmed_index`.
 };
 
 // How far a follower is behind in one Raft group.
@@ -345,6 +346,7 @@ struct TransferStatus {
   uint64_t bytes_sent = 0;      // The part of this node's content that the other node has accepted.
   uint64_t bytes_received = 0;  // The part of the other node's content that has arrived.
   uint64_t bytes_total = 0;     // The size of this node's content; 0 if unknown.
+  GroupId group = 0;            // The group of a snapshot.
 };
 
 // The messages of a Raft group that this node has sent to all peers since the group has been among
@@ -357,10 +359,9 @@ struct GroupStatus {
   uint32_t restarts = 0;
 };
 
-// The Raft groups that have the same voters.
+// Nodes of which a quorum needs a majority.
 struct VoterSet {
   std::vector<NodeId> voters;  // In ascending order.
-  uint64_t groups = 0;
 };
 
 // What a Raft knows of a member from its stock transport. The C interface has the same numbers.
@@ -399,7 +400,9 @@ struct TransportStatus {
   std::array<uint64_t, kCloseReasonCount> refused{};
   std::vector<PeerStatus> peers;
   std::vector<EndpointStatus> endpoints;
+  // Has only the first 64 of the transfers that wait to be sent to a node.
   std::vector<TransferStatus> transfers;
+  uint64_t transfers_unlisted = 0;
   // Up to 32 groups, the busiest first. If there have been more, only groups that have had about
   // 1/256 of the messages or more, so none if many groups have the same load. Omits the groups that
   // this node has left (Transport::SetMembers).
@@ -411,8 +414,10 @@ struct TransportStatus {
   // The groups that this node leads and that are not among busiest_groups. See OtherLogs.
   uint64_t other_groups_led = 0;
   // The members of all groups together (Transport::SetMembers), in ascending order. A node votes if
-  // it does so in any group. Both lists are empty if the application has set no members.
+  // it does so in any group.
   std::vector<GroupMember> members;
+  uint64_t replicas = 0;  // The number of groups that have members.
+  // The voters of the only group, and its outgoing voters. Empty unless `replicas` is 1.
   std::vector<VoterSet> voter_sets;
   // True if the node has TLS, and accepts plain text as well (Options::tls_optional).
   bool accepts_plain_text = false;

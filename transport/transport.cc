@@ -377,6 +377,10 @@ void Transport::SetRaftView(RaftView view) {
 
 void Transport::ShareStatus(std::string status) { impl_->node.ShareStatus(std::move(status)); }
 
+bool Transport::DescribeGroups(GroupId first, size_t count, GroupStates* states) {
+  return impl_->node.DescribeGroups(first, count, states);
+}
+
 void Transport::AskForStatus(NodeId node, absl::Time deadline, CallDone done) {
   // Appends to a slow follower can take longer than the caller waits.
   impl_->node.Call(node, kStatusEndpoint, "", ToMonotonicNs(deadline), std::move(done),

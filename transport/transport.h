@@ -467,6 +467,7 @@ class Transport {
   void RejectMessage();
   void ShareStatus(std::string status);
   void AskForStatus(NodeId node, absl::Time deadline, CallDone done);
+  bool DescribeGroups(GroupId first, size_t count, struct GroupStates* states);
   void WatchConnections(std::function<void(NodeId, LinkKind, bool)> on_connected);
   void* node();
 

@@ -126,7 +126,7 @@ TEST(SlotReuseTest, SlotKeepsNothingOfItsEarlierGroup) {
   EXPECT_EQ(lane.decoder.ConfirmedIndex(0), 0u);
   ASSERT_NE(lane.decoder.StateOf(2), nullptr);
   EXPECT_EQ(lane.decoder.StateOf(2)->index, 0u);
-  EXPECT_FALSE(lane.decoder.StateOf(2)->rejected);
+  EXPECT_FALSE(lane.decoder.StateOf(2)->rejected());
 }
 
 TEST(SlotReuseTest, NumbersOfCallsSurviveTheChangeOfGroups) {

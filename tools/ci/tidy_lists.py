@@ -8,7 +8,7 @@ from typing import Dict
 # Functions, as "path:function", that may be longer than FUNCTION_LINES_MAX.
 LONG_FUNCTIONS: Dict[str, str] = {}
 
-# The layers of the transport, highest first (docs/architecture.md). A file belongs to the layer
+# The layers of the transport, highest first (source_tree.md). A file belongs to the layer
 # with the longest prefix that matches its path, and may include files of this layer and of lower
 # ones.
 LAYERS = (
@@ -23,7 +23,8 @@ LAYERS = (
     ("transport/link/",),
     ("transport/wire/", "transport/memory/"),
     # Plain values, which all layers use.
-    ("transport/", "transport/link/address.", "transport/link/link_ticket.",
+    ("transport/", "transport/internal/group_states.",
+     "transport/link/address.", "transport/link/link_ticket.",
      "transport/memory/checked_hold.", "transport/memory/content_share.",
      "transport/memory/held_copy.", "transport/memory/segment_buffers."),
     ("codec/", "raftpb/"),

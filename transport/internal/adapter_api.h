@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "absl/functional/function_ref.h"
+#include "transport/internal/group_states.h"
 #include "transport/transport.h"
 
 namespace hawser {
@@ -48,6 +49,12 @@ class AdapterApi {
   // not wait for the executor of Transport::SetExecutor.
   void AskForStatus(NodeId node, absl::Time deadline, CallDone done) {
     transport_->AskForStatus(node, deadline, std::move(done));
+  }
+
+  // Describes up to `count` groups from `first` on, of those that have members or an empty replica.
+  // The event loop needs about 1 us for each. Returns false if it has not responded within 1 s.
+  bool DescribeGroups(GroupId first, size_t count, GroupStates* states) {
+    return transport_->DescribeGroups(first, count, states);
   }
 
   // Calls `on_connected` whenever RaftHandler::OnPeerChange reports a node as connected, and when

@@ -409,31 +409,4 @@ void Core::Shutdown() {
   }
 }
 
-void Core::Describe(TransportStatus* status) {
-  status->node = turn_.options().node_id;
-  status->cluster_id = turn_.options().cluster_id;
-  status->incarnation = shared_.incarnation;
-  status->listen_address = shared_.grpc->listen_address();
-  status->refused = sessions_.refused();
-  status->endpoints = shared_.endpoints->Describe();
-  status->busiest_groups = shared_.groups.Busiest();
-  EraseIf(&status->busiest_groups,
-          [this](const GroupStatus& each) { return turn_.members().HasLeft(each.group); });
-  if (started_ && !stopped_) log_sweep_.OnDescribe(status->busiest_groups);
-  status->other_groups_led = log_sweep_.groups_led();
-  for (const auto& [node, peer] : shared_.peers) {
-    status->peers.push_back(peer->Describe(status->busiest_groups));
-  }
-  transfers_->Describe(status);
-  turn_.members().Describe(status);
-  status->elections = elections_.status();
-  status->spin_us = turn_.options().spin_us;
-  if (shared_.rdma != nullptr && !shared_.rdma->addresses().empty()) {
-    status->rdma_spin_us_max = turn_.options().tuning.rdma_spin_us_max;
-  }
-  if (shared_.compressor != nullptr) {
-    status->compression_cpu_us = shared_.compressor->counts().cpu_ns / 1000;
-  }
-}
-
 }  // namespace hawser

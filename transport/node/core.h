@@ -21,6 +21,7 @@
 #include "base/mutex.h"
 #include "transport/calls/endpoints.h"
 #include "transport/elections/elections.h"
+#include "transport/internal/group_states.h"
 #include "transport/link/link.h"
 #include "transport/memory/memory_budget.h"
 #include "transport/memory/message_pool.h"
@@ -176,6 +177,8 @@ class Core {
 
   // Changes nothing before Start and after Shutdown, when several threads may call it.
   void Describe(TransportStatus* status);
+  // See AdapterApi::DescribeGroups. `replicas` can be null.
+  GroupStates DescribeGroups(GroupId first, size_t count, ReplicaSource* replicas) const;
   void CheckInvariants() const {
     for (const auto& [node, peer] : shared_.peers) peer->CheckInvariants();
   }

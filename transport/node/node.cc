@@ -1,8 +1,6 @@
 #include "transport/node/node.h"
 
 #include <algorithm>
-#include <chrono>
-#include <future>
 #include <utility>
 
 #include "absl/base/attributes.h"
@@ -14,9 +12,6 @@
 
 namespace hawser {
 namespace {
-
-constexpr int64_t kDescribeWaitNs = 1000 * kMs;
-constexpr std::chrono::milliseconds kDescribeRetry(1);
 
 absl::Status NotAPeer(NodeId node) {
   return absl::NotFoundError(absl::StrCat("node ", node, " is not a peer"));
@@ -371,40 +366,6 @@ bool Node::ShowLife() {
   if (!visit.TryEnterBeforeTurn()) return false;
   loop_.ShowLife();
   return true;
-}
-
-bool Node::DescribeHere(TransportStatus* status) {
-  Visit visit(this);
-  const bool idle = state_.load() == State::kNew || loop_.ended();
-  if (!idle && !loop_.OnLoopThread() &&
-      (state_.load() != State::kRunning || !visit.TryEnterBeforeTurn())) {
-    return false;
-  }
-  core_.Describe(status);
-  return true;
-}
-
-TransportStatus Node::Describe() {
-  TransportStatus status;
-  if (DescribeHere(&status)) return status;
-  const auto promise = std::make_shared<std::promise<TransportStatus>>();
-  std::future<TransportStatus> response = promise->get_future();
-  const bool posted = loop_.Post([this, promise] {
-    TransportStatus described;
-    core_.Describe(&described);
-    promise->set_value(std::move(described));
-  });
-  const int64_t deadline_ns = posted ? MonotonicNs() + kDescribeWaitNs : 0;
-  bool ready = false;
-  while (!ready && MonotonicNs() < deadline_ns) {
-    ready = response.wait_for(kDescribeRetry) == std::future_status::ready;
-    // In LoopMode::kPoll, the thread that has used the event loop may have left it without running
-    // commands, and no thread may call Poll now.
-    if (!ready && DescribeHere(&status)) return status;
-  }
-  MutexLock lock(&mu_);
-  if (ready) last_status_ = response.get();
-  return last_status_;
 }
 
 }  // namespace hawser

@@ -87,6 +87,7 @@ class Node final {
   absl::Status RegisterEndpoint(absl::string_view endpoint, Endpoints::Handler handler,
                                 EndpointOptions options);
   TransportStatus Describe();
+  bool DescribeGroups(GroupId first, size_t count, GroupStates* states);
   absl::Status SetMembers(GroupId group, std::vector<GroupMember> members);
   bool ConfirmLoss(const LeaderLoss& loss, const VoterState& state);
   void ReportLeader(GroupId group, NodeId leader, uint64_t term);
@@ -122,6 +123,8 @@ class Node final {
   void ServeGroups(BundleHandler* bundles, uint64_t unconfirmed_bytes_max);
   // Lets `gate`, which must outlive the node, admit snapshots. Must be called before Start.
   void SetSnapshotGate(SnapshotGate* gate) { transfers_.SetGate(gate); }
+  // Lets `replicas`, which must outlive the node, add to DescribeGroups. Call it before Start.
+  void SetReplicaSource(ReplicaSource* replicas) { replicas_ = replicas; }
   // Closes the links to `node`, whose bundle has had a malformed record.
   void ReportMalformedRecord(NodeId node);
   // Returns null if `node` has never been a peer.
@@ -331,8 +334,12 @@ class Node final {
   void CallInBulk(NodeId node, absl::string_view name, absl::string_view request, Hold hold,
                   CallDone done);
 
-  // Sets `status` if this thread can use the event loop now. Otherwise returns false.
-  bool DescribeHere(TransportStatus* status);
+  // Calls `look` if this thread can use the event loop now. Otherwise returns false.
+  bool LookHere(absl::FunctionRef<void()> look);
+  // Returns the result of `look`, which runs on the event loop, or nothing if that does not
+  // respond.
+  template <typename Result>
+  std::optional<Result> Look(std::function<Result()> look);
 
   const Options options_;
   const CodecLimits limits_;
@@ -347,7 +354,8 @@ class Node final {
   Endpoints endpoints_;
   Core core_;
   TransferTable transfers_;
-  // These two never change after Start.
+  // These three never change after Start.
+  ReplicaSource* replicas_ = nullptr;
   bool applies_flow_rules_ = options_.flow_rules;
   bool has_detour_ = applies_flow_rules_ || core_.turn()->checks_holds();
 

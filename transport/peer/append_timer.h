@@ -106,7 +106,7 @@ class ResponseTimer {
   template <typename Responses>
   bool IsRejected(const Responses& responses) const {
     const SlotState* const last = first_ ? responses.LastResponse(first_->group) : nullptr;
-    return last != nullptr && last->rejected;
+    return last != nullptr && last->rejected();
   }
 
  private:
@@ -122,7 +122,7 @@ class ResponseTimer {
 
   // Returns true if `last`, which can be null, is the state after a response to `append`.
   static bool Confirms(const SlotState* last, const Append& append) {
-    return last != nullptr && last->term == append.term && !last->rejected &&
+    return last != nullptr && last->term == append.term && last->mark == SlotMark::kAccepted &&
            last->index >= append.index;
   }
 

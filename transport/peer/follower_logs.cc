@@ -103,25 +103,24 @@ FollowerLogs::Distance FollowerLogs::Compare(const SlotState& sent, LogEnds* end
   const std::optional<bool> is_member = SharesGroup(group);
   const bool follows = end->leads && is_member.value_or(true);
   if (!follows) response_timer_->Cancel(group);
-  const uint64_t confirmed = ConfirmedIndex(group);
+  const uint64_t confirmed = ConfirmedTerm(group) == end->term ? ConfirmedIndex(group) : 0;
   // Without a confirmation, it is unknown what the peer has, unless it would have sent one.
   const bool known =
       follows &&
       (confirmed != 0 || (MessagesOf(kReceivedUrgent, MessageType::kAppResp) != 0 &&
                           !IsFull(kReceivedUrgent) && !SlotsOf(kReceivedUrgent).misses_groups()));
-  if (!known || confirmed >= end->index) {
+  if (!known || confirmed >= end->index || (confirmed == 0 && sent.term != end->term)) {
     lags_.Erase(group);
-    return {known};
+    return {known && sent.term == end->term};
   }
 
   Lag* const lag = lags_.FindOrAdd(group);
+  if (lag->term != end->term) *lag = {end->term};
   if (confirmed != 0 || lag->seen_ns == 0) {
     lag->base_index = confirmed != 0 ? confirmed : sent.index;
     lag->unanswered = confirmed != 0 ? 0 : std::min<uint64_t>(sent.index, sent.last_count);
   }
-  // A peer that sends other messages of the group may have confirmed before the slot was opened.
-  const bool talks = Slot(kReceivedUrgent, group) != nullptr;
-  const uint64_t has_index = lag->base_index - (talks ? 0 : lag->unanswered);
+  const uint64_t has_index = lag->base_index - (IgnoresAppends(group) ? lag->unanswered : 0);
   lag->seen_ns = now_ns;
   const bool moved = sent.index != lag->sent_index || has_index != lag->has_index;
   // OnSent has not noticed the messages of a group that was not watched.
@@ -228,13 +227,31 @@ const SlotState* FollowerLogs::Slot(Table table, GroupId group) const {
 [[gnu::noinline]] bool FollowerLogs::IsConfirmationForgotten(GroupId group) const {
   const Forgotten* const forgotten = forgotten_.Find(group);
   const SlotState* const slot = forgotten == nullptr ? nullptr : AnySlot(kReceivedUrgent, group);
-  return slot != nullptr && (slot->index != 0 || slot->rejected) &&
+  return slot != nullptr && (slot->index != 0 || slot->rejected()) &&
          slot->index == forgotten->slots[kReceivedUrgent].second &&
          LastConfirmed(group) == forgotten->confirmed_index;
 }
 
 uint64_t FollowerLogs::ConfirmedIndex(GroupId group) const {
   return IsConfirmationForgotten(group) ? 0 : LastConfirmed(group);
+}
+
+uint64_t FollowerLogs::ConfirmedTerm(GroupId group) const {
+  const SlotState* const response = LastResponse(group);
+  const bool has_index = response != nullptr && response->has_index();
+  return has_index && (response->index != 0 || response->rejected()) ? response->term : 0;
+}
+
+bool FollowerLogs::IgnoresAppends(GroupId group) const {
+  // A peer that sends other messages of the group may have confirmed before its slot was opened.
+  if (Slot(kReceivedUrgent, group) != nullptr || IsFull(kReceivedUrgent) ||
+      SlotsOf(kReceivedUrgent).misses_groups()) {
+    return false;
+  }
+  const BundledLogs& bundled = BundledOf(kSentAppends);
+  const uint32_t number =
+      bundled.active() ? bundled.NumberOf(group) : send_->encoder(Lane::kAppend).NumberOf(group);
+  return answered_.send_epoch != send_->current().number || number >= answered_.slots;
 }
 
 uint64_t FollowerLogs::ReceivedTerm(GroupId group) const {
@@ -273,14 +290,32 @@ std::vector<LogStatus> FollowerLogs::Describe(absl::Span<const GroupStatus> busi
       log.received_index = received->index;
     }
     const SlotState* const response = Slot(kReceivedUrgent, log.group);
-    if (response != nullptr && (response->index != 0 || response->rejected)) {
+    if (response != nullptr && (response->index != 0 || response->rejected())) {
       log.confirmed_index = ConfirmedIndex(log.group);
+      log.confirmed_term = ConfirmedTerm(log.group);
     }
     const Lag* const lag = lags_.Find(log.group);
     log.left = lag != nullptr && lag->left;
     logs.push_back(log);
   }
   return logs;
+}
+
+void FollowerLogs::DescribeGroup(GroupState* group, MemberFacts* member) const {
+  for (const Table table : {kSentAppends, kSentUrgent, kReceivedAppends, kReceivedUrgent}) {
+    const SlotState* const slot = Slot(table, group->group);
+    if (slot == nullptr || slot->term == 0) continue;
+    const NodeId sender = IsSent(table) ? turn_->options().node_id : peer_;
+    group->term = std::max(group->term, slot->term);
+    if (slot->mark == SlotMark::kLeads) {
+      group->SeeLeader(sender, slot->term, /*index=*/0);
+    } else if (LaneOfTable(table) == Lane::kAppend && slot->has_index()) {
+      group->SeeLeader(sender, slot->term, slot->index);
+    }
+    if (table == kSentAppends) member->ignores_appends = IgnoresAppends(group->group);
+  }
+  member->confirmed_term = ConfirmedTerm(group->group);
+  if (member->confirmed_term != 0) member->confirmed_index = ConfirmedIndex(group->group);
 }
 
 }  // namespace hawser

@@ -14,6 +14,7 @@
 #include "absl/base/optimization.h"
 #include "absl/types/span.h"
 #include "codec/message_codec.h"
+#include "transport/internal/group_states.h"
 #include "transport/peer/append_timer.h"
 #include "transport/peer/frame_receiver.h"
 #include "transport/status.h"
@@ -64,6 +65,8 @@ class FollowerLogs {
   // Keeps what Describe knows about the busiest groups. Must be called before an epoch ends,
   // because the next one begins with empty slots, and an idle Raft does not fill them again.
   void Remember(const GroupLoad& load) { remembered_ = Describe(load.Busiest()); }
+  // Must be called when an epoch of received messages begins, which forgets the peer's responses.
+  void OnReceiveEpoch() { answered_ = {send_->current().number, SlotsOf(kSentAppends).size()}; }
   // Undoes Remember, because the peer has a new process.
   void Forget() { remembered_.clear(); }
   // Forgets what earlier messages have said about `group`, whose terms and indexes can start again.
@@ -78,12 +81,15 @@ class FollowerLogs {
   uint64_t ConfirmedIndex(GroupId group) const;
 
   std::vector<LogStatus> Describe(absl::Span<const GroupStatus> busiest) const;
+  // Adds what this stream says about `group`, in which the peer is `member`.
+  void DescribeGroup(GroupState* group, MemberFacts* member) const;
   // Returns the result of the last complete sweep.
   const OtherLogs& other_logs() const { return other_logs_; }
 
  private:
   // A group in which the peer lacks entries, or has confirmed none.
   struct Lag {
+    uint64_t term = 0;
     // The last confirmed entry. Without one, the end and the size of the first append that was
     // seen.
     uint64_t base_index = 0;
@@ -115,6 +121,12 @@ class FollowerLogs {
     int64_t seen_ns = 0;
   };
 
+  // The first slots of sent appends, whose responses can have arrived in an earlier epoch.
+  struct Answered {
+    uint32_t send_epoch = 0;
+    uint32_t slots = 0;
+  };
+
   static constexpr int kFilterBits = 12;
   using Filter = std::bitset<size_t{1} << kFilterBits>;
 
@@ -138,6 +150,10 @@ class FollowerLogs {
   const SlotState* Slot(Table table, GroupId group) const;
   // A response to a heartbeat changes the term of a forgotten slot, but not its index.
   bool IsConfirmationForgotten(GroupId group) const;
+  // Returns the term of the response that has ConfirmedIndex(group), or 0 if there is none.
+  uint64_t ConfirmedTerm(GroupId group) const;
+  // Returns true if the peer is known to have sent nothing in `group` since it was sent an append.
+  bool IgnoresAppends(GroupId group) const;
   // Returns the highest term in the messages of the peer.
   uint64_t ReceivedTerm(GroupId group) const;
   // Returns true if a group may lack a slot in `table`.
@@ -161,6 +177,7 @@ class FollowerLogs {
   GroupTree<Lag> lags_;
   GroupTree<Forgotten> forgotten_;
   std::vector<LogStatus> remembered_;
+  Answered answered_;
   bool reachable_ = false;
   // The number of appends and heartbeats at the last Prepare, and the time of that call.
   uint64_t leader_messages_ = 0;

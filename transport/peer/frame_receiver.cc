@@ -149,6 +149,9 @@ ABSL_ATTRIBUTE_ALWAYS_INLINE inline CloseReason FrameReceiver::Deliver(DecodedMe
                                                                        Lane lane,
                                                                        ReceiveBuffer* buffer) {
   if (ABSL_PREDICT_FALSE(IsSpecial(decoded->message))) return DeliverSpecial(decoded, lane, buffer);
+  if (ABSL_PREDICT_FALSE(AsksForVote(decoded->message.type))) {
+    turn_->members().OnVoteRequest(decoded->group, node_, turn_->now_ns());
+  }
   const uint64_t bytes = PayloadBytes(decoded->message);
   return DeliverPlain(*decoded, lane, {1, bytes},
                       NeedsLease(decoded->message, bytes) ? buffer : nullptr);

@@ -35,7 +35,11 @@ FrameReceiver::DeliverBundle(const MessageView& bundle, Lane lane, ReceiveBuffer
     const MessageDecoder& codec = decoder(lane);
     bundled.Begin(codec.slots(), [&](GroupId group) { return codec.ConfirmedIndex(group); });
   }
-  for (const BundledHead& head : records) bundled.OnRecord(head);
+  for (const BundledHead& head : records) {
+    if (bundled.OnRecord(head) == nullptr && AsksForVote(head.type)) {
+      turn_->members().OnVoteRequest(head.group, node_, turn_->now_ns());
+    }
+  }
   if (flow_rules_ && merge_runs_) NoteCommits(records);
   // The urgent lane keeps its credit at the limit of the leases, so its bundles could exceed that.
   const bool lends = lane != Lane::kUrgent || !leases_->OverHalf();

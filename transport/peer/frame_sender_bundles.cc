@@ -45,7 +45,7 @@ bool FrameSender::TakesBundles() {
   ForEachBundled(RecordsOf(bundle.view), [&](const BundledHead& head) {
     groups_->Count(head.group, {1, head.payload_bytes});
     logs_->OnSent(head.group);
-    bundled.OnRecord(head);
+    if (bundled.OnRecord(head) == nullptr && AsksForVote(head.type)) NoteVoteRequest(head.group);
     if (head.type != MessageType::kApp) return;
     if (head.entries != 0) newest.record = head.record;
     if (ABSL_PREDICT_FALSE(commits_->Wants(head.group, head.entries != 0, turn_->now_ns()))) {

@@ -15,8 +15,8 @@ const SlotState* BundledLogs::OnMessage(GroupId group, const MessageView& messag
 
 uint64_t BundledLogs::ConfirmedIndex(GroupId group) const {
   const SlotState* const slot = StateOf(group);
-  if (slot == nullptr) return 0;
-  return slot->rejected ? slot->commit : slot->index;
+  if (slot == nullptr || !slot->has_index()) return 0;
+  return slot->rejected() ? slot->commit : slot->index;
 }
 
 ABSL_ATTRIBUTE_NOINLINE SlotState* BundledLogs::Add(GroupId group) {

@@ -35,7 +35,7 @@ class BundledLogs {
     if (codec.misses_groups()) slots_.NoteMissingGroup();
     for (uint32_t i = 0; i < codec.size(); ++i) {
       SlotState* const slot = Copy(*codec.Get(i));
-      if (slot->rejected) slot->commit = hint_of(slot->group);
+      if (slot->rejected()) slot->commit = hint_of(slot->group);
     }
   }
   void EndEpoch() {
@@ -52,12 +52,14 @@ class BundledLogs {
     const bool has_index = head.type == MessageType::kApp || head.type == MessageType::kAppResp;
     if (!has_index && !IsHeartbeat(head.type)) return nullptr;
     SlotState* const slot = FindOrAdd(head.group);
-    slot->term = head.term;
     if (has_index) {
       slot->index = head.index + head.entries;
       slot->last_count = head.entries;
-      slot->rejected = false;
+      slot->mark = SlotMark::kAccepted;
+    } else {
+      slot->MarkHeartbeat(head.type, head.term);
     }
+    slot->term = head.term;
     return slot;
   }
   // Takes a single message, and returns like OnRecord. REQUIRES: active().
@@ -69,6 +71,7 @@ class BundledLogs {
 
   const SlotTable& slots() const { return slots_; }
   const SlotState* StateOf(GroupId group) const { return index_.StateOf(group); }
+  uint32_t NumberOf(GroupId group) const { return index_.Find(group); }
   // Like MessageDecoder::ConfirmedIndex.
   uint64_t ConfirmedIndex(GroupId group) const;
   // Counts the records of all epochs.

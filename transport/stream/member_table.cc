@@ -1,9 +1,12 @@
 #include "transport/stream/member_table.h"
 
+#include <iterator>
 #include <utility>
 
 #include "absl/algorithm/container.h"
+#include "absl/base/attributes.h"
 #include "absl/strings/str_cat.h"
+#include "base/clock.h"
 
 namespace hawser {
 
@@ -16,14 +19,16 @@ bool MemberTable::Set(GroupId group, absl::Span<const GroupMember> members) {
   const bool changed = list.outgoing.empty() ? VotersOf(group) != absl::MakeConstSpan(list.voters)
                                              : !VotersOf(group).empty();
   auto old = lists_.end();
+  uint32_t generation = ++generations_;
   if (const auto found = groups_.find(group); found != groups_.end()) {
-    old = found->second;
+    old = found->second.counted;
+    generation = found->second.generation;
     groups_.erase(found);
   }
   if (!members.empty()) {
     const auto added = lists_.try_emplace(std::move(list), 0).first;
     if (added->second++ == 0) Count(added->first, 1);
-    groups_.emplace(group, added);
+    groups_.emplace(group, Group{added, generation});
     left_.erase(group);
     left_earlier_.erase(group);
   } else if (old != lists_.end()) {
@@ -39,7 +44,20 @@ bool MemberTable::Set(GroupId group, absl::Span<const GroupMember> members) {
     nodes_[member.node].name = member.name;
     if (member.node == self_) own_name_ = member.name;
   }
+  ForgetRequests(group);
   return changed;
+}
+
+void MemberTable::ForgetRequests(GroupId group) {
+  auto at = asked_ns_.lower_bound({group, 0});
+  while (at != asked_ns_.end() && at->first.first == group) {
+    at = Contains(group, at->first.second).value_or(false) ? std::next(at) : asked_ns_.erase(at);
+  }
+}
+
+ABSL_ATTRIBUTE_NOINLINE void MemberTable::OnVoteRequest(GroupId group, NodeId node,
+                                                        int64_t now_ns) {
+  if (Contains(group, node).value_or(false)) asked_ns_[{group, node}] = now_ns;
 }
 
 void MemberTable::Count(const List& list, int64_t step) {
@@ -59,8 +77,8 @@ void MemberTable::Count(const List& list, int64_t step) {
 
 absl::Span<const NodeId> MemberTable::VotersOf(GroupId group) const {
   const auto found = groups_.find(group);
-  if (found == groups_.end() || !found->second->first.outgoing.empty()) return {};
-  return found->second->first.voters;
+  if (found == groups_.end() || !found->second.list().outgoing.empty()) return {};
+  return found->second.list().voters;
 }
 
 bool MemberTable::Votes(GroupId group) const {
@@ -70,7 +88,7 @@ bool MemberTable::Votes(GroupId group) const {
 std::optional<bool> MemberTable::Contains(GroupId group, NodeId node) const {
   const auto found = groups_.find(group);
   if (found == groups_.end()) return HasLeft(group) ? std::optional(false) : std::nullopt;
-  const List& list = found->second->first;
+  const List& list = found->second.list();
   return absl::c_binary_search(list.voters, node) || absl::c_binary_search(list.others, node);
 }
 
@@ -84,7 +102,7 @@ bool MemberTable::QuorumNeeds(GroupId group, NodeId node,
         voters, [&](NodeId each) { return each != node && (each == self_ || is_ready(each)); });
     return static_cast<size_t>(ready) <= voters.size() / 2;
   };
-  return needs(found->second->first.voters) || needs(found->second->first.outgoing);
+  return needs(found->second.list().voters) || needs(found->second.list().outgoing);
 }
 
 bool MemberTable::NeedsStream(NodeId node) const {
@@ -106,14 +124,37 @@ void MemberTable::Describe(TransportStatus* status) const {
   for (const auto& [node, membership] : nodes_) {
     status->members.push_back({node, membership.as_voter > 0, membership.name});
   }
-  std::map<std::vector<NodeId>, uint64_t> sets;
-  for (const auto& [list, groups] : lists_) {
-    sets[list.voters] += static_cast<uint64_t>(groups);
-    if (list.outgoing != list.voters) sets[list.outgoing] += static_cast<uint64_t>(groups);
+  status->replicas = groups_.size();
+  if (groups_.size() != 1) return;
+  const List& list = groups_.begin()->second.list();
+  if (!list.voters.empty()) status->voter_sets.push_back({list.voters});
+  if (!list.outgoing.empty() && list.outgoing != list.voters) {
+    status->voter_sets.push_back({list.outgoing});
   }
-  for (const auto& [voters, groups] : sets) {
-    if (!voters.empty()) status->voter_sets.push_back({voters, groups});
+}
+
+std::vector<GroupState> MemberTable::DescribeGroups(GroupId first, size_t count,
+                                                    int64_t now_ns) const {
+  std::vector<GroupState> states;
+  states.reserve(std::min(count, groups_.size()));
+  for (auto at = groups_.lower_bound(first); at != groups_.end() && states.size() < count; ++at) {
+    GroupState& state = states.emplace_back();
+    state.group = at->first;
+    state.generation = at->second.generation;
+    const List& list = at->second.list();
+    for (const std::vector<NodeId>* nodes : {&list.voters, &list.others}) {
+      for (const NodeId node : *nodes) {
+        MemberFacts& member = state.members.emplace_back();
+        member.node = node;
+        member.votes = nodes == &list.voters;
+        member.votes_outgoing = absl::c_binary_search(list.outgoing, node);
+        const auto asked = asked_ns_.find({state.group, node});
+        if (asked != asked_ns_.end()) member.asked_ms = (now_ns - asked->second) / kMs;
+      }
+    }
+    absl::c_sort(state.members, [](const auto& a, const auto& b) { return a.node < b.node; });
   }
+  return states;
 }
 
 }  // namespace hawser

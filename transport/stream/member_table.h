@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 #include <tuple>
+#include <utility>
 #include <vector>
 
 #include "absl/container/btree_map.h"
@@ -16,10 +17,15 @@
 #include "absl/functional/function_ref.h"
 #include "absl/types/span.h"
 #include "transport/election.h"
+#include "transport/internal/group_states.h"
 #include "transport/status.h"
 #include "transport/types.h"
 
 namespace hawser {
+
+inline bool AsksForVote(MessageType type) {
+  return type == MessageType::kVote || type == MessageType::kPreVote;
+}
 
 // Groups with the same members share one list, so that a group costs a few words.
 //
@@ -60,8 +66,13 @@ class MemberTable {
   std::string NameOrId(NodeId node) const;
   const std::string& own_name() const { return own_name_; }
 
-  // Sets the members and the voter sets of `status`.
+  // Records that `node` has asked for votes in `group`, if it is a member.
+  void OnVoteRequest(GroupId group, NodeId node, int64_t now_ns);
+
+  // Sets the members, the replicas and the voter sets of `status`.
   void Describe(TransportStatus* status) const;
+  // Returns up to `count` groups from `first` on, with their members and requests for votes.
+  std::vector<GroupState> DescribeGroups(GroupId first, size_t count, int64_t now_ns) const;
 
  private:
   struct List {
@@ -75,6 +86,12 @@ class MemberTable {
     std::vector<NodeId> outgoing;  // These nodes are also in one of the lists above.
   };
   using Lists = std::map<List, int64_t>;  // The value is the number of groups.
+  struct Group {
+    const List& list() const { return counted->first; }
+
+    Lists::iterator counted;
+    uint32_t generation = 0;
+  };
   // Counts the lists that contain a node.
   struct Membership {
     int64_t lists = 0;
@@ -85,10 +102,14 @@ class MemberTable {
 
   // Adds `step`, which is 1 or -1, to the counts of the nodes in `list`.
   void Count(const List& list, int64_t step);
+  // Forgets the requests of the nodes that are no members of `group`.
+  void ForgetRequests(GroupId group);
 
   const NodeId self_;
   Lists lists_;
-  absl::btree_map<GroupId, Lists::iterator> groups_;
+  absl::btree_map<GroupId, Group> groups_;
+  uint32_t generations_ = 0;
+  absl::btree_map<std::pair<GroupId, NodeId>, int64_t> asked_ns_;  // The last requests for votes.
   std::map<NodeId, Membership> nodes_;
   std::string own_name_;
   // The first set replaces the second one when it has kLeftGroupsMin groups.

@@ -180,6 +180,8 @@ class TransferTable {
 
   // Sets the transfers, and the snapshot counters of the peers in `status`.
   void Describe(TransportStatus* status) const;
+  // Returns true if a snapshot of `group` waits to be sent to `node`.
+  bool HasWaitingSnapshot(NodeId node, GroupId group) const;
 
  private:
   // The error of calls after Shutdown.

@@ -14,13 +14,10 @@
 #include "adapters/raft_network/core/arrivals.h"
 #include "base/clock.h"
 #include "codec/message_view.h"
+#include "transport/stream/member_table.h"
 #include "transport/types.h"
 
 namespace hawser::raft_network_internal {
-
-inline bool AsksForVote(MessageType type) {
-  return type == MessageType::kVote || type == MessageType::kPreVote;
-}
 
 // A new shard campaigns before the other nodes have applied its split, and would ask again only
 // after an election timeout.

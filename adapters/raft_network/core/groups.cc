@@ -55,6 +55,7 @@ absl::Status Groups::Attach(Node* node) {
   context_.node = node;
   context_.clock = node->clock();
   node->SetSnapshotGate(&snapshots_);
+  node->SetReplicaSource(&status_);
   const bool has_one_thread = context_.settings.threads == 1;
   // Each event would wake all threads that wait in the node.
   if (context_.options.loop_mode == LoopMode::kShared && has_one_thread) inboxes_.WaitInNode();
@@ -111,6 +112,7 @@ void Groups::RemoveGroup(GroupId group) {
   replica->WithMembers([&](MemberState& state) {
     state.is_closed = true;
     context_.node->SetMembers(group, {}).IgnoreError();
+    status_.SetEmpty(group, false);
   });
   context_.node->ReportLeader(group, /*leader=*/0, /*term=*/0);
   inboxes_.Move(replica, kNoThread);
@@ -163,6 +165,9 @@ std::vector<uint64_t> Groups::UpdateMembers(Replica* replica, const Configuratio
   }
   std::vector<GroupMember> members = NodesOf(replica, lists);
   const NodeId self = context_.options.node_id;
+  // The node of a single group can wait for its operator to add it.
+  const bool is_empty = members.empty() && lists.is_whole && IdsOf(lists).empty() &&
+                        context_.settings.kind != GroupSettings::Kind::kSingleGroup;
   bool has_regained = false;
   const std::optional<MemberChange> change = replica->WithMembers([&](MemberState& state) {
     auto updated = state.membership.Update(lists, index);
@@ -176,6 +181,7 @@ std::vector<uint64_t> Groups::UpdateMembers(Replica* replica, const Configuratio
     }
     // The only possible error is that the transport has stopped.
     if (!state.is_closed) context_.node->SetMembers(replica->group(), members).IgnoreError();
+    if (!state.is_closed) status_.SetEmpty(replica->group(), is_empty);
     has_regained = std::exchange(state.lacks_nodes, members.empty()) && !members.empty();
     return updated;
   });

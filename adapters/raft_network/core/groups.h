@@ -19,6 +19,7 @@
 #include "adapters/raft_network/core/received_snapshots.h"
 #include "adapters/raft_network/core/receiver.h"
 #include "adapters/raft_network/core/removal_notices.h"
+#include "adapters/raft_network/core/replica_status.h"
 #include "adapters/raft_network/core/returns.h"
 #include "adapters/raft_network/internal/group_node.h"
 #include "transport/peer/bundle_handler.h"
@@ -108,6 +109,7 @@ class Groups final : public RaftHandler, public BundleHandler {
   RemovalNotices notices_{&context_, &inboxes_};
   Receiver receiver_{&context_, &inboxes_};
   Returns returns_{&inboxes_};
+  ReplicaStatus status_{&context_, &inboxes_};
   Deliverer deliverer_{&context_, &inboxes_, &notices_};
   ReceivedSnapshots snapshots_{&context_, &inboxes_};
 };

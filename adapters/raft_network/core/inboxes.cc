@@ -12,6 +12,13 @@ namespace hawser::raft_network_internal {
 Inboxes::Inboxes(const Context* context)
     : context_(context), inboxes_(std::max(context->settings.threads, 1)) {}
 
+std::vector<ThreadState> Inboxes::DescribeThreads() const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  std::vector<ThreadState> states;
+  for (const Inbox& inbox : inboxes_) states.push_back({inbox.groups, inbox.round, inbox.has_work});
+  return states;
+}
+
 // --- Replicas ---
 
 bool Inboxes::Add(const SharedReplica& replica) {
@@ -19,9 +26,10 @@ bool Inboxes::Add(const SharedReplica& replica) {
   if (context_->settings.kind == GroupSettings::Kind::kSingleGroup) only_replica_ = replica;
   const GroupId group = replica->group();
   if (!routes_.try_emplace(group, Route{replica, replica->thread(), {}}).second) return false;
+  Inbox& inbox = inboxes_[replica->thread()];
+  ++inbox.groups;
   std::vector<Parcel> requests = early_votes_.Take(group, context_->clock->NowNs());
   if (requests.empty() || WasRemoved(group, replica->id())) return true;
-  Inbox& inbox = inboxes_[replica->thread()];
   for (Parcel& request : requests) {
     inbox.waiting.AddParcel(std::move(request));
     inbox.waiting.Add(replica.get());
@@ -63,11 +71,13 @@ void Inboxes::Move(const SharedReplica& replica, int thread) {
   Inbox& old = inboxes_[replica->thread()];
   replica->set_thread(thread);
   old.waiting.Keep(replica);
+  --old.groups;
   if (thread == kNoThread) {
     routes_.erase(replica->group());
     return deleted_.Add(replica->group(), replica->id());
   }
   Inbox& inbox = inboxes_[thread];
+  ++inbox.groups;
   size_t moved = old.taken.MoveTo(replica.get(), &inbox.waiting);
   if (!context_->HasBug(PlantedBug::kMoveLeavesRecords)) {
     moved += old.waiting.MoveTo(replica.get(), &inbox.waiting);

@@ -20,6 +20,7 @@
 #include "adapters/raft_network/core/early_votes.h"
 #include "adapters/raft_network/core/replica.h"
 #include "codec/bundle.h"
+#include "transport/internal/group_states.h"
 #include "transport/types.h"
 
 namespace hawser::raft_network_internal {
@@ -49,6 +50,7 @@ class Inboxes {
   // message then wakes one thread instead of two.
   void WaitInNode() { polls_.store(true); }
   int threads() const { return static_cast<int>(inboxes_.size()); }
+  std::vector<ThreadState> DescribeThreads() const;
 
   // --- Replicas ---
 
@@ -145,6 +147,7 @@ class Inboxes {
     bool is_asleep = false;       // The thread waits for `arrived`.
     std::atomic<bool> has_work{false};
     std::condition_variable arrived;
+    uint64_t groups = 0;
   };
 
   struct GroupHash {

@@ -114,7 +114,8 @@ std::vector<SharedReplica> RemovalNotices::TakeDue() {
     if (replica == nullptr) continue;
     const bool stays = replica->WithMembers([&](MemberState& state) {
       state.is_watched = state.removal.MayAsk();
-      if (state.is_watched && state.removal.OnPause(replica->TakeHeard())) due.push_back(replica);
+      if (state.is_watched && state.removal.OnPause(replica->TakeHeard(Replica::kForRemoval)))
+        due.push_back(replica);
       return state.is_watched;
     });
     if (stays) watched_.push_back(replica);

@@ -74,7 +74,7 @@ ABSL_ATTRIBUTE_NOINLINE Replica::Contact& Replica::AddContact(uint64_t id) {
 }
 
 bool Replica::OnMessage(NodeId node, const MessageView& view) {
-  has_heard_.store(true, std::memory_order_relaxed);
+  heard_.store(kForRemoval | kForStatus, std::memory_order_relaxed);
   MutexLock lock(&mu_);
   // The followers of a former leader confirm nothing, and must not keep their shares.
   if (ABSL_PREDICT_FALSE(view.term > counted_term_) && view.type != MessageType::kPreVote) {

@@ -110,8 +110,12 @@ class Replica {
   // Takes each message before the Raft does, except a forwarded request. Returns false if its
   // sender has left the group.
   bool OnMessage(NodeId node, const MessageView& view);
-  // Returns true if OnMessage has had a message since the last call.
-  bool TakeHeard() { return has_heard_.exchange(false, std::memory_order_relaxed); }
+  // Returns true if OnMessage has had a message since the last call for this purpose.
+  enum Purpose : uint8_t { kForRemoval = 1, kForStatus = 2 };
+  bool TakeHeard(Purpose purpose) {
+    const auto others = static_cast<uint8_t>(~purpose);
+    return (heard_.fetch_and(others, std::memory_order_relaxed) & purpose) != 0;
+  }
   // Returns the entries of `append` that must travel, or nothing if it must be held back.
   // REQUIRES: `append` has entries.
   std::optional<EntryRange> OnAppend(const MessageView& append, const FollowerNode& node);
@@ -159,8 +163,8 @@ class Replica {
   const uint64_t id_;
   const std::unique_ptr<PortedRaft> raft_;
   std::atomic<int> thread_;
-  const bool has_own_ids_;  // True with Settings::node_of.
-  std::atomic<bool> has_heard_{false};
+  const bool has_own_ids_;         // True with Settings::node_of.
+  std::atomic<uint8_t> heard_{0};  // Has a bit for each Purpose.
   Mutex mu_;
   uint64_t counted_term_ ABSL_GUARDED_BY(mu_) = kNoTerm;  // That of the last counted append.
   absl::InlinedVector<Contact, 2> contacts_ ABSL_GUARDED_BY(mu_);

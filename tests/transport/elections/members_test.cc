@@ -56,9 +56,8 @@ TEST_F(MembersTest, StatusHasTheMembersOfAllGroupsAndTheirSetsOfVoters) {
   EXPECT_EQ(status.members[1].name, "two");
   EXPECT_EQ(status.members[3].name, "line?break");
   EXPECT_FALSE(status.members[3].votes);
-  ASSERT_EQ(status.voter_sets.size(), 2u);
-  EXPECT_EQ(status.voter_sets[0].voters, (Nodes{1, 2, 3}));
-  EXPECT_EQ(status.voter_sets[0].groups, 2u);
+  EXPECT_EQ(status.replicas, 3u);
+  EXPECT_TRUE(status.voter_sets.empty());
   for (const GroupId group : {0, 1, 5}) ASSERT_TRUE(node->SetMembers(group, {}).ok());
   cluster_.Settle();
   status = node->Describe();

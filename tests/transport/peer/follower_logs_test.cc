@@ -70,6 +70,39 @@ class FollowerLogsTest : public ::testing::Test {
   std::map<GroupId, uint64_t> last_index_;
 };
 
+TEST_F(FollowerLogsTest, GroupsShowTheirLeaderPositionsAndRequestsForVotes) {
+  Open();
+  const auto describe = [](FakeNode* node) {
+    GroupStates states;
+    EXPECT_TRUE(node->node()->DescribeGroups(/*first=*/5, /*count=*/1, &states));
+    return states.groups.at(0);
+  };
+  Declare(5, {{1}, {2}, {3}});
+  ASSERT_TRUE(followers_[2]->node()->SetMembers(5, {{1}, {2}, {3}}).ok());
+  silent_.insert({3, 5});
+  leader_->Send(2, 5, TestMessage(MessageType::kHeartbeat));
+  cluster_.RunFor(50);
+  EXPECT_EQ(describe(followers_[2]).leader, 1u);
+  Append(5);
+  followers_[2]->Send(1, 5, TestMessage(MessageType::kPreVote));
+  cluster_.RunFor(50);
+  const GroupState state = describe(leader_);
+  EXPECT_EQ(state.leader, 1u);
+  EXPECT_EQ(state.members[1].confirmed_index, state.last_index);
+  EXPECT_TRUE(state.members[1].asked_ms.has_value());
+  EXPECT_TRUE(describe(followers_[2]).members[1].asked_ms.has_value());
+  EXPECT_FALSE(state.members[1].ignores_appends);
+  EXPECT_TRUE(state.members[2].ignores_appends);
+
+  // The response to a heartbeat of a later term does not renew the position.
+  MessageView response = TestMessage(MessageType::kHeartbeatResp);
+  response.term = state.term + 2;
+  followers_[2]->Send(1, 5, response);
+  cluster_.RunFor(50);
+  EXPECT_EQ(describe(leader_).term, response.term);
+  EXPECT_EQ(describe(leader_).members[1].confirmed_term, 0u);
+}
+
 TEST_F(FollowerLogsTest, FurthestGroupIsFoundAmongThousandsOverSeveralTurns) {
   constexpr GroupId kGroups = LogSweep::kStepSize + 100;
   Open();
