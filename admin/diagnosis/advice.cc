@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "absl/algorithm/container.h"
+
 namespace hawser::admin {
 namespace {
 
@@ -21,8 +23,33 @@ constexpr std::pair<ProblemKind, Advice> kAdvice[] = {
       "Check that it runs, and open the status page of the leader, which talks to every voter."}},
     {PROBLEM_BEHIND,
      {"HawserFollowerBehind",
-      "Check why its Raft confirms no entries of that group, and remove the replica from the group "
-      "if it was deleted."}},
+      "Read the log of its Raft to learn why it confirms no entries, and replace the replica if "
+      "its data is lost."}},
+    {PROBLEM_CATCHING_UP,
+     {"HawserFollowerBehind",
+      "Wait until it has caught up, and restart no other voter meanwhile."}},
+    {PROBLEM_NO_QUORUM,
+     {"HawserGroupWithoutQuorum",
+      "Bring back the voters that are down or behind, because these groups commit nothing until a "
+      "majority works."}},
+    {PROBLEM_NO_LEADER,
+     {"HawserGroupWithoutLeader",
+      "Read the log of the voters' Rafts to learn why their elections fail, and look for a late "
+      "thread or a cut between them."}},
+    {PROBLEM_LATE_THREAD,
+     {"HawserThreadLate",
+      "Find what blocks that thread in a stack trace of the process, and restart the node if it "
+      "does "
+      "not go on."}},
+    {PROBLEM_STUCK_REPLICA,
+     {"HawserReplicaStuck",
+      "Read that node's log for these groups, and replace each replica that is missing or cannot "
+      "store its entries."}},
+    {PROBLEM_ORPHAN,
+     {"HawserOrphanReplica",
+      "Look at each group's members, and delete the replica only if the group has a leader that "
+      "does "
+      "not list it."}},
     {PROBLEM_SLOW_NETWORK,
      {"HawserFollowerSlow", "Measure the path with \"hawserctl doctor NODE\" at the leader."}},
     {PROBLEM_SLOW_HANDLER,
@@ -78,13 +105,32 @@ Advice AdviceFor(ProblemKind kind) {
   return {"Runbook", "Open the status page of that node, which has a later version."};
 }
 
+bool HasLateThread(const Cluster& cluster, uint64_t node) {
+  return absl::c_any_of(cluster.groups().lists(), [node](const GroupList& list) {
+    return list.condition() == GROUP_LATE_THREAD && list.node() == node;
+  });
+}
+
+void Advise(const Cluster& cluster, Problem* problem) {
+  Advice advice = AdviceFor(problem->kind());
+  const bool is_stuck =
+      problem->kind() == PROBLEM_STUCK_REPLICA || problem->kind() == PROBLEM_BEHIND;
+  if (is_stuck && HasLateThread(cluster, problem->node())) {
+    advice = {"HawserThreadLate",
+              "Begin with that node's late thread, whose replicas confirm nothing."};
+  }
+  problem->set_advice(advice.text);
+  problem->set_runbook(advice.runbook);
+}
+
 bool SharesAdviceWithNext(const Cluster& cluster, int index) {
   return index + 1 < cluster.problems_size() &&
-         cluster.problems(index + 1).kind() == cluster.problems(index).kind();
+         cluster.problems(index + 1).advice() == cluster.problems(index).advice();
 }
 
 bool IsWarning(ProblemKind kind) {
-  return kind == PROBLEM_RDMA_LOST || kind == PROBLEM_PLAIN_TEXT || kind == PROBLEM_UNKNOWN_VOTER;
+  return kind == PROBLEM_RDMA_LOST || kind == PROBLEM_PLAIN_TEXT || kind == PROBLEM_UNKNOWN_VOTER ||
+         kind == PROBLEM_CATCHING_UP || kind == PROBLEM_ORPHAN;
 }
 
 }  // namespace hawser::admin

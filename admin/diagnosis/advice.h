@@ -15,9 +15,15 @@ struct Advice {
 // Also accepts the kinds that only a later version knows.
 Advice AdviceFor(ProblemKind kind);
 
-// Returns true if the problem at `index` is followed by one of its kind. Their advice is shown
-// once.
+// Sets the advice and the runbook of `problem`, for which `cluster` can know a deeper cause.
+void Advise(const Cluster& cluster, Problem* problem);
+
+// Returns true if the problem at `index` is followed by one with the same advice, which is then
+// shown once.
 bool SharesAdviceWithNext(const Cluster& cluster, int index);
+
+// Returns true if the node has a thread that has not called Deliver for long.
+bool HasLateThread(const Cluster& cluster, uint64_t node);
 
 // Returns true if the cluster works as before with a problem of this kind, as far as anyone knows.
 bool IsWarning(ProblemKind kind);

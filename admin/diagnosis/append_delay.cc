@@ -64,6 +64,7 @@ void AppendDelay::OnPause(int64_t now_ms, bool continues) {
 void AppendDelay::Update(const TransportStatus& status, int64_t now_ms) {
   if (paused_ms_ && is_single_pause_ && now_ms_ < *paused_ms_ + kAfterPauseMs) windows_.clear();
   now_ms_ = now_ms;
+  has_many_groups_ = status.replicas > 1;
   absl::flat_hash_map<NodeId, Window> windows;
   for (const PeerStatus& peer : status.peers) {
     const Totals now = TotalsOf(peer, now_ms);
@@ -78,7 +79,9 @@ void AppendDelay::Update(const TransportStatus& status, int64_t now_ms) {
       }
     }
     const uint64_t queued = peer.queued[static_cast<int>(hawser::Lane::kAppend)].bytes;
-    if (queued >= kBacklogBytes || GetsSnapshot(status, peer.node)) window.backlog_ms = now_ms;
+    const bool gets_snapshot = GetsSnapshot(status, peer.node);
+    if (gets_snapshot) window.snapshot_ms = now_ms;
+    if (queued >= kBacklogBytes || gets_snapshot) window.backlog_ms = now_ms;
     if (peer.state != PeerState::kUp || peer.silent_ms >= kAbsentMs) window.absent_ms = now_ms;
     if (peer.rejects_appends) window.rejected_ms = now_ms;
     windows.emplace(peer.node, window);
@@ -122,7 +125,10 @@ void AppendDelay::Fill(const PeerStatus& peer, Delay* delay) const {
   const Totals& begin = found->second.begin;
   const Totals now = TotalsOf(peer, now_ms_);
   const int64_t handled_us = MedianUs(now.handled, begin.handled, peer.append_waiting_ms);
-  const int64_t response_us = MedianUs(now.responses, begin.responses, peer.response_waiting_ms);
+  // A single append can wait for a snapshot, or for one stuck replica among many.
+  const bool had_snapshot = found->second.snapshot_ms >= begin.time_ms;
+  const int64_t waiting_ms = has_many_groups_ || had_snapshot ? 0 : peer.response_waiting_ms;
+  const int64_t response_us = MedianUs(now.responses, begin.responses, waiting_ms);
   delay->set_handled_us(handled_us);
   delay->set_response_us(response_us);
   const bool loses = peer.link != hawser::LinkKind::kRdma && FillPacketLoss(begin, now, delay);
@@ -146,6 +152,7 @@ void AppendDelay::Fill(const PeerStatus& peer, Delay* delay) const {
   const TimeHistogram responses = now.responses.Since(begin.responses);
   const bool stores_slowly = responses.count() > 2 && responses.QuantileUs(0.5) >= kSlowUs;
   const bool rejects = found->second.rejected_ms >= begin.time_ms && !stores_slowly;
+  if ((had_snapshot && !stores_slowly) || (rejects && has_many_groups_)) return;
   delay->set_cause(rejects ? "rejects_appends" : "disk");
 }
 

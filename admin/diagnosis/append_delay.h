@@ -47,6 +47,7 @@ class AppendDelay {
     Totals begin;
     Totals middle;             // Becomes the beginning of the next window.
     int64_t backlog_ms = -1;   // When a snapshot or many appends last waited to be sent.
+    int64_t snapshot_ms = -1;  // When the peer was last seen to get a snapshot.
     int64_t rejected_ms = -1;  // When the peer was last seen to reject appends.
     int64_t absent_ms = -1;    // When the peer was last seen to be disconnected or silent.
   };
@@ -56,6 +57,7 @@ class AppendDelay {
   static bool FillPacketLoss(const Totals& begin, const Totals& now, Delay* delay);
 
   int64_t now_ms_ = 0;
+  bool has_many_groups_ = false;
   std::optional<int64_t> paused_ms_;  // The time of the last OnPause.
   bool is_single_pause_ = false;  // True if no other pause has come shortly before the last one.
   absl::flat_hash_map<NodeId, Window> windows_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -11,13 +12,16 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "admin/diagnosis/findings.h"
+#include "admin/diagnosis/group_verdict.h"
 #include "admin/diagnosis/health.h"
 #include "admin/diagnosis/members.h"
+#include "admin/diagnosis/wording.h"
 
 namespace hawser::admin {
 namespace {
 
 constexpr char kNoMembers[] = "There is no verdict: the program has not told Hawser its members.";
+constexpr char kStarting[] = "There is no verdict yet: this node has just started.";
 constexpr char kBlocked[] = "There is no verdict: this node is blocked. Ask another member.";
 constexpr char kNoVoters[] =
     "There is no verdict: the program has named no voters. Some of them may not use Hawser yet.";
@@ -63,6 +67,23 @@ Node WithPeersAsMembers(const StreamList& list) {
   return node;
 }
 
+const char* WhyNoVerdict(const Node& node) {
+  if (node.is_starting()) return kStarting;
+  return node.members().empty() ? kNoMembers : kNoVoters;
+}
+
+// Returns the text for a member with many groups, which has no single role.
+std::string ManyRolesText(const NodeReport& report) {
+  const std::string groups = Counted(report.replicas(), "group");
+  std::string text = report.has_groups()
+                         ? absl::StrCat("leads ", report.groups().leads(), " of ", groups)
+                         : groups;
+  const std::string& own = report.application().text();
+  const bool is_role = absl::StrContains(own, "lead") || absl::StartsWith(own, "follower");
+  if (!own.empty() && !is_role) absl::StrAppend(&text, ", ", own);
+  return text;
+}
+
 // Builds a Cluster, one member at a time.
 class ClusterBuilder {
  public:
@@ -82,20 +103,20 @@ class ClusterBuilder {
   Cluster Build() && {
     for (const ListedMember& member : listed_.members()) Add(member);
     MarkUnknownDistances();
-    const Verdict verdict = VerdictOf(cluster_, listed_.voter_sets());
+    if (std::optional<GroupSummary> sum = SumOfGroups(cluster_)) *cluster_.mutable_groups() = *sum;
     const bool known = KnowsMembers(list_.node());
+    const bool has_many = known && (HasManyGroups(cluster_) || listed_.voter_sets().empty());
+    const Verdict verdict =
+        has_many ? GroupVerdictOf(cluster_) : VerdictOf(cluster_, listed_.voter_sets());
     FindCuts(/*one_report_suffices=*/known && verdict.split);
     cluster_.set_voters(known ? verdict.voters : 0);
-    const char* const no_verdict = list_.node().members().empty() ? kNoMembers : kNoVoters;
-    cluster_.set_summary(known ? verdict.text : no_verdict);
+    cluster_.set_summary(known ? verdict.text : WhyNoVerdict(list_.node()));
     if (IsBlocked(list_.node())) cluster_.set_summary(kBlocked);
     cluster_.set_working(verdict.working);
     cluster_.set_needed(verdict.needed);
     for (Member& member : *cluster_.mutable_members()) {
-      AddSlowLeader(verdict.needed, &member);
-      // With several sets of voters, another node can have groups that this one does not know.
-      const bool knows_groups = known && (member.node() == own_ || listed_.voter_sets_size() == 1);
-      member.set_lacks_quorum(knows_groups && member.report().leads() &&
+      AddSlowLeader(std::max(verdict.needed, 1u), &member);
+      member.set_lacks_quorum(known && !has_many && member.report().leads() &&
                               HasLostMajorities(member, cluster_, listed_.voter_sets()));
     }
     cluster_.add_findings(verdict.text);
@@ -119,7 +140,10 @@ class ClusterBuilder {
     }
     const Stream* const stream = StreamTo(list_, listed.node());
     if (listed.stock() == ListedMember::STOCK_REACHED) return SetStockState(stream, member);
-    if (stream == nullptr) return SetReportedState(nullptr, member);
+    // This node needs no stream to a member of other nodes' groups.
+    if (stream == nullptr || (stream->not_member() && !Responds(*stream))) {
+      return SetReportedState(nullptr, member);
+    }
     for (const Link& link : stream->links()) {
       if (link.certificate_expires_s() == 0) continue;
       member->set_certificate_expires_s(link.certificate_expires_s());
@@ -239,12 +263,14 @@ class ClusterBuilder {
     member->mutable_report()->clear_application();
     member->mutable_report()->clear_leads();
     member->mutable_report()->clear_alarm();
+    member->mutable_report()->clear_groups();
   }
 
   // Sets the state of a member that works.
   static void SetProgress(Member* member) {
     member->set_state(IsBehind(member->behind()) ? kMemberBehind : kMemberUp);
-    SetProblem(SlowKind(member->delay()), SlowText(member->behind(), member->delay()), member);
+    SetProblem(SlowKind(member->behind(), member->delay()),
+               SlowText(member->behind(), member->delay()), member);
   }
 
   void AddSlowLeader(uint32_t needed, Member* member) const {
@@ -268,11 +294,17 @@ class ClusterBuilder {
 }  // namespace
 
 Cluster ClusterOf(const StreamList& list, const NodeReports& reports, absl::Time now) {
-  if (KnowsMembers(list.node())) return ClusterBuilder(list, list.node(), reports, now).Build();
-  return ClusterBuilder(list, WithPeersAsMembers(list), reports, now).Build();
+  const Node& own = list.node();
+  if (!KnowsMembers(own))
+    return ClusterBuilder(list, WithPeersAsMembers(list), reports, now).Build();
+  const bool has_many = absl::c_any_of(reports, [&](const auto& entry) {
+    return entry.second.replicas() > 1 && FindListed(own, entry.first) != nullptr;
+  });
+  return ClusterBuilder(list, has_many ? WithAllMembers(own, reports) : own, reports, now).Build();
 }
 
 std::string RoleText(const Member& member) {
+  if (member.report().replicas() > 1) return ManyRolesText(member.report());
   const std::string& text = member.report().application().text();
   if (!member.report().leads()) return text;
   const bool cut_off = member.lacks_quorum();
@@ -291,6 +323,7 @@ std::string RoleText(const Member& member) {
 }
 
 bool LeadsQuorum(const StreamList& list) {
+  if (list.node().replicas() > 1) return list.node().group_summary().leads() > 0;
   const Member* const own = FindMember(list.cluster(), list.node().node());
   return list.node().leads() && (own == nullptr || !own->lacks_quorum());
 }

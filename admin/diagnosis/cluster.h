@@ -18,7 +18,8 @@ namespace hawser::admin {
 Cluster ClusterOf(const StreamList& list, const NodeReports& reports, absl::Time now);
 
 // Returns the status text of the application of `member`, and whether it leads, or "" if neither is
-// known. Leaves out a text from before the member became the leader.
+// known. Leaves out a text from before the member became the leader. With many groups, returns how
+// many of them it leads.
 std::string RoleText(const Member& member);
 
 // Returns true if the node of `list` leads a group, and has not lost its quorum.

@@ -11,7 +11,10 @@
 #include "absl/algorithm/container.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "admin/diagnosis/advice.h"
+#include "admin/diagnosis/group_verdict.h"
+#include "admin/diagnosis/group_wording.h"
 #include "admin/diagnosis/health.h"
 #include "admin/diagnosis/members.h"
 #include "admin/diagnosis/remote_text.h"
@@ -19,6 +22,18 @@
 
 namespace hawser::admin {
 namespace {
+
+// Two nodes, of which the first has the lower id.
+using Pair = std::pair<uint64_t, uint64_t>;
+
+// Returns the cause of a fallback without the node that has found it, unless the cause is about
+// that node.
+std::string WithoutFinder(const std::string& cause) {
+  constexpr absl::string_view kReports = " reports: ";
+  const size_t end = absl::string_view(cause).find(kReports);
+  if (end == std::string::npos || absl::StrContains(cause, "this ")) return cause;
+  return cause.substr(end + kReports.size());
+}
 
 // Collects the findings of one Cluster.
 class FindingList {
@@ -30,28 +45,58 @@ class FindingList {
     cluster_.set_healthy(cluster_.working() >= cluster_.needed());
     AddAlarms();
     for (const Member& member : cluster_.members()) AddOfMember(member);
+    AddGroups();
     AddCertificate(now);
     for (const auto& [node, report] : reports_) {
       for (const Problem& problem : report.problems()) AddReported(report, problem);
     }
-    for (const auto& [nodes, cause] : fallbacks_) {
-      Add(PROBLEM_RDMA_LOST, nodes.first,
-          absl::StrCat("Nodes ", NameIn(list_, nodes.first), " and ", NameIn(list_, nodes.second),
-                       " use gRPC instead of RDMA; ", cause));
-    }
+    AddFallbacks();
     for (std::string& note : notes_) cluster_.add_findings(std::move(note));
   }
 
  private:
   // `text` has no period.
   void Add(ProblemKind kind, uint64_t node, const std::string& text) {
-    Problem* const problem = cluster_.add_problems();
-    *problem = MakeProblem(kind, node, text + ".");
-    const Advice advice = AdviceFor(kind);
-    problem->set_advice(advice.text);
-    problem->set_runbook(advice.runbook);
-    cluster_.add_findings(problem->text());
-    if (kind != PROBLEM_PLAIN_TEXT) cluster_.set_healthy(false);
+    // A thread that hangs delays responses as a disk does.
+    if (kind == PROBLEM_SLOW_DISK && HasLateThread(cluster_, node)) return;
+    Add(MakeProblem(kind, node, text));
+  }
+  void Add(Problem problem) {
+    problem.mutable_text()->push_back('.');
+    if (problem.kind() == PROBLEM_NONE) return notes_.push_back(problem.text());
+    Advise(cluster_, &problem);
+    cluster_.add_findings(problem.text());
+    if (problem.kind() != PROBLEM_PLAIN_TEXT) cluster_.set_healthy(false);
+    *cluster_.add_problems() = std::move(problem);
+  }
+
+  // The verdict and the members of a single group already show who is absent or behind.
+  void AddGroups() {
+    const bool has_many = HasManyGroups(cluster_);
+    for (const GroupList& list : cluster_.groups().lists()) {
+      const GroupCondition condition = list.condition();
+      if (!has_many && condition == GROUP_NO_LEADER) {
+        cluster_.set_summary(absl::StrCat("There is no leader. ", cluster_.summary()));
+      }
+      if (has_many || condition == GROUP_NO_LEADER || condition == GROUP_LATE_THREAD ||
+          condition == GROUP_ORPHAN) {
+        Add(ProblemOf(list, cluster_));
+      }
+    }
+  }
+
+  // Adds one problem for all pairs of nodes whose fallbacks have the same cause.
+  void AddFallbacks() {
+    std::map<std::string, std::vector<Pair>> by_cause;
+    for (const auto& [nodes, cause] : fallbacks_) by_cause[WithoutFinder(cause)].push_back(nodes);
+    for (const auto& [cause, pairs] : by_cause) {
+      const auto append = [this](std::string* out, const Pair& nodes) {
+        absl::StrAppend(out, NameIn(list_, nodes.first), " and ", NameIn(list_, nodes.second));
+      };
+      Add(PROBLEM_RDMA_LOST, pairs[0].first,
+          absl::StrCat("Nodes ", absl::StrJoin(pairs, ", ", append), " use gRPC instead of RDMA; ",
+                       fallbacks_[pairs[0]]));
+    }
   }
 
   // Several members can report the same alarm.
@@ -160,8 +205,7 @@ class FindingList {
   const NodeReports& reports_;
   Cluster& cluster_;
   std::vector<std::string> notes_;
-  // The cause for each pair of nodes, of which the first has the lower id.
-  std::map<std::pair<uint64_t, uint64_t>, std::string> fallbacks_;
+  std::map<Pair, std::string> fallbacks_;  // The values are the causes.
 };
 
 }  // namespace

@@ -1,11 +1,15 @@
 #include "admin/diagnosis/health.h"
 
 #include <algorithm>
+#include <cerrno>
+#include <cstring>
 #include <utility>
 
 #include "absl/algorithm/container.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "absl/strings/strip.h"
 #include "admin/diagnosis/members.h"
 #include "admin/diagnosis/wording.h"
 #include "base/units_text.h"
@@ -43,6 +47,13 @@ std::string CauseText(const Delay& delay) {
   return "";
 }
 
+// Returns true if a follower is behind, and an operator needs only to wait.
+bool IsCatchingUp(const Behind& behind, const Delay& delay) {
+  // The time that a recovery takes can look like a slow disk or network.
+  const bool has_cause = !delay.cause().empty() && !delay.preliminary();
+  return IsBehind(behind) && (behind.gets_snapshot() || (behind.advances() && !has_cause));
+}
+
 // Adds a problem of the peer of `stream`, unless `text` is empty.
 void AddOfPeer(const Stream& stream, ProblemKind kind, absl::string_view text,
                std::vector<Problem>* problems) {
@@ -56,7 +67,7 @@ void AddLocalProblems(const Node& node, const Stream& stream, std::vector<Proble
     AddOfPeer(stream, kind, text, problems);
   };
   if (Responds(stream)) {
-    add(SlowKind(stream.delay()), SlowText(stream.behind(), stream.delay()));
+    add(SlowKind(stream.behind(), stream.delay()), SlowText(stream.behind(), stream.delay()));
   } else if (ShowsState(node, stream)) {
     add(DownKind(stream), DownText(stream));
   }
@@ -109,6 +120,7 @@ void AddOwnSlowness(const StreamList& list, std::vector<Problem>* problems) {
 void AddReportedProblems(const StreamList& list, std::vector<Problem>* problems) {
   for (const Member& member : list.cluster().members()) {
     if (member.problem().empty() || member.node() == list.node().node()) continue;
+    if (KnowsMembers(list.node()) && FindListed(list.node(), member.node()) == nullptr) continue;
     const Stream* const stream = StreamTo(list, member.node());
     if (stream != nullptr && ShowsState(list.node(), *stream)) continue;
     if (stream != nullptr && member.problem() == DrainText(*stream)) continue;
@@ -127,7 +139,9 @@ Problem MakeProblem(ProblemKind kind, uint64_t node, std::string text) {
   return problem;
 }
 
-bool IsAboutProgress(ProblemKind kind) { return kind >= PROBLEM_DOWN && kind <= PROBLEM_DRAINED; }
+bool IsAboutProgress(ProblemKind kind) {
+  return (kind >= PROBLEM_DOWN && kind <= PROBLEM_DRAINED) || kind == PROBLEM_CATCHING_UP;
+}
 
 bool IsBlocked(const Node& node) { return node.blocked_ms() >= kBlockedMs; }
 
@@ -154,11 +168,14 @@ int64_t StateAgeMs(const Stream& stream) {
 
 ProblemKind DownKind(const Stream& stream) {
   const bool fell_silent = stream.down_reason() == CloseReasonName(CloseReason::kPeerSilent);
-  return stream.state() == "up" || fell_silent ? PROBLEM_SILENT : PROBLEM_DOWN;
+  // The machine refuses connections once the process has ended.
+  const bool has_ended = absl::StrContains(stream.state_text(), std::strerror(ECONNREFUSED));
+  return stream.state() == "up" || (fell_silent && !has_ended) ? PROBLEM_SILENT : PROBLEM_DOWN;
 }
 
-ProblemKind SlowKind(const Delay& delay) {
+ProblemKind SlowKind(const Behind& behind, const Delay& delay) {
   const std::string& cause = delay.cause();
+  if (IsCatchingUp(behind, delay)) return PROBLEM_CATCHING_UP;
   if (cause == "packet_loss") return PROBLEM_PACKET_LOSS;
   if (cause == "rejects_appends") return PROBLEM_REJECTS_APPENDS;
   if (cause == "network") return PROBLEM_SLOW_NETWORK;
@@ -188,13 +205,30 @@ std::string DrainText(const Stream& stream) {
 
 bool HasDistance(const Behind& behind) { return !behind.unknown() || behind.entries() > 0; }
 
-bool IsBehind(const Behind& behind) { return behind.age_ms() >= kBehindMs; }
+bool IsBehind(const Behind& behind) { return behind.age_ms() >= kBehindMs && !behind.is_excused(); }
+
+std::string EntriesText(const Behind& behind) {
+  return absl::StrCat(behind.is_lower_limit() ? "at least " : "",
+                      Counted(behind.entries(), "entry"));
+}
+
+void ExcuseLags(StreamList* list) {
+  for (Stream& stream : *list->mutable_streams()) {
+    const bool catches_up = stream.behind().advances() || stream.behind().gets_snapshot();
+    if (list->node().replicas() > 1 || (catches_up && !MayVote(list->node(), stream.node()))) {
+      stream.mutable_behind()->set_is_excused(true);
+    }
+  }
+}
 
 std::string SlowText(const Behind& behind, const Delay& delay) {
-  const std::string cause = CauseText(delay);
+  std::string cause = CauseText(delay);
+  if (IsCatchingUp(behind, delay)) {
+    cause = behind.gets_snapshot() ? "it gets a snapshot" : "it is catching up";
+  }
   if (IsBehind(behind)) {
     return absl::StrCat(
-        "is ", Counted(behind.entries(), "entry"), " (", BytesText(behind.bytes()), ") behind for ",
+        "is ", EntriesText(behind), " (", BytesText(behind.bytes()), ") behind for ",
         AgeText(behind.age_ms()),
         behind.group() == 0 ? "" : absl::StrCat(", furthest in group ", behind.group()),
         cause.empty() ? "" : ": ", cause);
@@ -288,6 +322,11 @@ std::vector<Problem> FindProblems(const StreamList& list, absl::Time now) {
   }
   AddReportedProblems(list, &problems);
   AddOwnSlowness(list, &problems);
+  for (const Problem& problem : list.cluster().problems()) {
+    if (problem.groups().empty()) continue;
+    problems.push_back(MakeProblem(problem.kind(), problem.node(),
+                                   std::string(absl::StripSuffix(problem.text(), "."))));
+  }
   return problems;
 }
 

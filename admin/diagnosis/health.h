@@ -31,6 +31,7 @@ bool IsAboutProgress(ProblemKind kind);
 // - a stream should be on RDMA, and uses gRPC
 // - a stream uses RDMA, and has no gRPC link to fall back to
 // - a certificate has expired or expires within a week
+// - the cluster lists groups with a problem
 // If the application has set the members, other peers have no problems.
 std::vector<Problem> FindProblems(const StreamList& list, absl::Time now);
 // Returns the part of FindProblems that only this node can know. Leaves out what a Cluster finds
@@ -61,7 +62,7 @@ int64_t StateAgeMs(const Stream& stream);
 
 // Return the kinds of the problems that DownText and SlowText describe.
 ProblemKind DownKind(const Stream& stream);
-ProblemKind SlowKind(const Delay& delay);
+ProblemKind SlowKind(const Behind& behind, const Delay& delay);
 
 // The following functions return a text that follows the name of a node, or "" if there is no such
 // problem.
@@ -82,6 +83,10 @@ std::string SlowLeaderText(const Application& application, const std::vector<Del
 bool HasDistance(const Behind& behind);
 // Returns true if the follower is so far behind that it cannot take part in a majority.
 bool IsBehind(const Behind& behind);
+// Returns "7 entries", or "at least 7 entries".
+std::string EntriesText(const Behind& behind);
+// Sets Behind.is_excused in the streams of `list`.
+void ExcuseLags(StreamList* list);
 // Returns true if there is a certificate, and its end matters to an operator. A program that makes
 // its own certificates, as the adapter for etcd does, lets them last for more than a century.
 bool HasExpiry(int64_t expires_s, absl::Time now);

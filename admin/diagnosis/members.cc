@@ -18,7 +18,9 @@ bool IsPlainName(const std::string& name) {
 
 }  // namespace
 
-bool KnowsMembers(const Node& node) { return !node.voter_sets().empty(); }
+bool KnowsMembers(const Node& node) {
+  return absl::c_any_of(node.members(), [](const ListedMember& each) { return each.votes(); });
+}
 
 const ListedMember* FindListed(const Node& node, uint64_t id) {
   const auto found =

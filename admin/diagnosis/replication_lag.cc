@@ -13,6 +13,8 @@ namespace {
 constexpr size_t kEndsMax = 128;
 // A leader sends an append within this time to a follower that is behind and has connected.
 constexpr int64_t kFirstAppendMs = 5000;
+// A follower is catching up if it has connected, or confirmed more entries, within this time.
+constexpr int64_t kAdvancesMs = 10000;
 
 const LogStatus* FindLog(const PeerStatus& peer, GroupId group) {
   const auto found = std::find_if(peer.logs.begin(), peer.logs.end(),
@@ -27,18 +29,24 @@ bool HasAppends(const PeerStatus& peer) {
 
 }  // namespace
 
+bool IsInstallation(const std::string& endpoint) {
+  return endpoint == "install" || absl::EndsWith(endpoint, ".install");
+}
+
 bool GetsSnapshot(const TransportStatus& status, NodeId peer) {
   return std::any_of(status.transfers.begin(), status.transfers.end(), [peer](const auto& each) {
-    // The adapters for hashicorp/raft and openraft send snapshots as calls with content.
-    const bool is_snapshot =
-        each.name == "snapshot" || each.name == "install" || absl::EndsWith(each.name, ".install");
-    return each.node == peer && each.call != 0 && is_snapshot;
+    return each.node == peer && each.call != 0 &&
+           (each.name == "snapshot" || IsInstallation(each.name));
   });
 }
 
 void ReplicationLag::Update(const TransportStatus& status, int64_t now_ms) {
   now_ms_ = now_ms;
   UpdateEntryBytes(status);
+  getting_snapshots_.clear();
+  for (const PeerStatus& peer : status.peers) {
+    if (GetsSnapshot(status, peer.node)) getting_snapshots_.insert(peer.node);
+  }
   leads_others_ = status.other_groups_led > 0;
   has_appends_ = std::any_of(status.peers.begin(), status.peers.end(), &HasAppends);
   incomplete_ = std::any_of(status.peers.begin(), status.peers.end(),
@@ -90,7 +98,7 @@ void ReplicationLag::UpdateLeader(const TransportStatus& status, GroupId group, 
 }
 
 void ReplicationLag::UpdateLog(const TransportStatus& status, GroupId group, Log* log) const {
-  LogStatus newest;
+  LogStatus newest = {group};
   for (const PeerStatus& peer : status.peers) {
     const LogStatus* const each = FindLog(peer, group);
     if (each == nullptr) continue;
@@ -107,32 +115,48 @@ void ReplicationLag::UpdateLog(const TransportStatus& status, GroupId group, Log
   // An idle leader may have sent no append since its connections were replaced.
   const bool leads =
       newest.sent_term == 0 ? log->leads && term == log->term : newest.sent_term == term;
-  if (!leads || term != log->term) log->ends.clear();
+  if (!leads || term != log->term) {
+    log->ends.clear();
+    // Another leader can have sent more entries to the followers.
+    if (log->leads) log->followers.clear();
+  }
   log->term = term;
   log->leads = leads;
   if (leads && newest.sent_index > log->last()) AddEnd(newest.sent_index, log);
-  for (const PeerStatus& peer : status.peers) {
-    const LogStatus* const each = FindLog(peer, group);
-    if (each != nullptr && (each->not_member || (each->left && !GetsSnapshot(status, peer.node)))) {
-      log->followers.erase(peer.node);
-      continue;
-    }
-    if (leads && each != nullptr && each->confirmed_index != 0) {
-      log->followers[peer.node] = {each->confirmed_index, /*confirmed=*/true};
-    } else if (leads && each != nullptr && GetsSnapshot(status, peer.node)) {
-      log->followers[peer.node] = {0, /*confirmed=*/true};  // It has lost its log.
-    } else if (peer.state != PeerState::kUp) {
-      log->followers.emplace(peer.node, Position{leads ? log->last() : newest.received_index});
-    } else if (leads && each != nullptr && each->sent_index != 0 && peer.rejects_appends) {
-      log->followers[peer.node] = {};  // Its rejection names no entry that it has.
-    } else if (leads && each != nullptr && each->sent_index != 0 && newest.confirmed_index != 0) {
-      // Other followers confirm entries. This one lacks at least the last one that it was sent.
-      Position& position =
-          log->followers.emplace(peer.node, Position{each->sent_index}).first->second;
-      if (!position.confirmed) position.index = std::min(position.index, each->sent_index - 1);
-    } else if (!leads || UsesNoMessages(peer, each, *log)) {
-      log->followers.erase(peer.node);
-    }
+  for (const PeerStatus& peer : status.peers) UpdatePosition(peer, newest, log);
+}
+
+void ReplicationLag::UpdatePosition(const PeerStatus& peer, const LogStatus& newest,
+                                    Log* log) const {
+  const LogStatus* const each = FindLog(peer, newest.group);
+  const bool gets_snapshot = getting_snapshots_.contains(peer.node);
+  if (each != nullptr && (each->not_member || (each->left && !gets_snapshot))) {
+    log->followers.erase(peer.node);
+    return;
+  }
+  const bool is_known = log->leads && each != nullptr;
+  const bool has_responded = is_known && each->confirmed_term == log->term;
+  const bool has_append = is_known && each->sent_term == log->term && each->sent_index != 0;
+  if (has_responded && each->confirmed_index != 0) {
+    Position& position = log->followers[peer.node];
+    if (position.confirmed && each->confirmed_index > position.index)
+      position.advanced_ms = now_ms_;
+    position.index = each->confirmed_index;
+    position.confirmed = true;
+  } else if (is_known && gets_snapshot) {
+    // It can have lost its log, so it lacks at least what it has lacked before.
+    Position& position = log->followers.emplace(peer.node, Position{log->last()}).first->second;
+    position = {position.index, /*confirmed=*/false, now_ms_};
+  } else if (peer.state != PeerState::kUp) {
+    log->followers.emplace(peer.node, Position{log->leads ? log->last() : newest.received_index});
+  } else if (has_append && (peer.rejects_appends || newest.confirmed_index != 0)) {
+    // It rejects appends, or other followers confirm them. It lacks at least the last one.
+    Position& position =
+        log->followers.emplace(peer.node, Position{each->sent_index}).first->second;
+    if (peer.rejects_appends) position.confirmed = false;
+    if (!position.confirmed) position.index = std::min(position.index, each->sent_index - 1);
+  } else if (!log->leads || UsesNoMessages(peer, each, *log)) {
+    log->followers.erase(peer.node);
   }
 }
 
@@ -172,11 +196,15 @@ void ReplicationLag::Fill(const PeerStatus& peer, Behind* behind) const {
   behind->set_age_ms(others.age_ms);
   GroupDistance furthest = others.furthest;
   bool known = others.groups > 0;
+  behind->set_advances(peer.state == PeerState::kUp && peer.since_ms < kAdvancesMs);
+  behind->set_gets_snapshot(getting_snapshots_.contains(peer.node));
   for (const auto& [group, log] : logs_) {
     const auto follower = log.followers.find(peer.node);
     if (!log.leads || follower == log.followers.end()) continue;
     const uint64_t index = follower->second.index;
     known = known || follower->second.confirmed || peer.state != PeerState::kUp;
+    if (!follower->second.confirmed) behind->set_is_lower_limit(true);
+    if (follower->second.advanced_ms > now_ms_ - kAdvancesMs) behind->set_advances(true);
     const auto missing = std::find_if(log.ends.begin(), log.ends.end(),
                                       [index](const End& end) { return end.index > index; });
     if (missing == log.ends.end()) continue;

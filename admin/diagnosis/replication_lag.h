@@ -5,14 +5,18 @@
 
 #include <cstdint>
 #include <deque>
+#include <optional>
 #include <string>
 
 #include "absl/container/flat_hash_map.h"
+#include "absl/container/flat_hash_set.h"
 #include "admin/admin.pb.h"
 #include "transport/status.h"
 
 namespace hawser::admin {
 
+// Returns true if the adapter for hashicorp/raft or openraft sends snapshots to this endpoint.
+bool IsInstallation(const std::string& endpoint);
 // Returns true if the node sends a snapshot to `peer`.
 bool GetsSnapshot(const TransportStatus& status, NodeId peer);
 
@@ -20,8 +24,8 @@ bool GetsSnapshot(const TransportStatus& status, NodeId peer);
 // adds what the transport has found in the others.
 //
 // The end of the log is the last entry that this node has sent to any follower. The end of a
-// follower's log is the last entry that the follower has confirmed, also after its connection was
-// lost. Without a confirmation, only a lower limit of the distance is known.
+// follower's log is the last entry that the follower has confirmed in this term, also after its
+// connection was lost. Without a confirmation, only a lower limit of the distance is known.
 // Each StatusPoller has one instance. Performs no I/O and reads no clock.
 class ReplicationLag {
  public:
@@ -52,7 +56,8 @@ class ReplicationLag {
   // The end of a follower's log.
   struct Position {
     uint64_t index = 0;
-    bool confirmed = false;  // If false, the follower may have fewer entries.
+    bool confirmed = false;                   // If false, the follower may have fewer entries.
+    std::optional<int64_t> advanced_ms = {};  // When it has last confirmed more.
   };
   // The log of a group.
   struct Log {
@@ -72,6 +77,8 @@ class ReplicationLag {
 
   static void UpdateLeader(const TransportStatus& status, GroupId group, Log* log);
   void UpdateLog(const TransportStatus& status, GroupId group, Log* log) const;
+  // `newest` has the highest values of all peers.
+  void UpdatePosition(const PeerStatus& peer, const LogStatus& newest, Log* log) const;
   // Returns true if messages do not show what the connected follower `peer` has of `log`. `seen` is
   // what its connection knows about this log, or nullptr.
   static bool UsesNoMessages(const PeerStatus& peer, const LogStatus* seen, const Log& log);
@@ -87,6 +94,7 @@ class ReplicationLag {
   bool leads_others_ = false;  // True if this node leads a group that is not among the busiest.
   bool has_appends_ = false;   // True if any append has travelled as MsgApp.
   bool incomplete_ = false;    // See OtherLogs.
+  absl::flat_hash_set<NodeId> getting_snapshots_;
   absl::flat_hash_map<NodeId, Sent> sent_;
   absl::flat_hash_map<GroupId, Log> logs_;
 };

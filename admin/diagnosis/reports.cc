@@ -25,7 +25,7 @@ void AddConnections(const StreamList& list, NodeReport* report) {
   }
   for (const Stream& stream : list.streams()) {
     if (Responds(stream)) report->add_connected(stream.node());
-    if (!Responds(stream) && ShowsState(list.node(), stream)) {
+    if (!Responds(stream) && !stream.not_member() && ShowsState(list.node(), stream)) {
       report->add_disconnected(stream.node());
     }
   }
@@ -70,7 +70,8 @@ void Depose(NodeReport* report) {
   // How far its followers were behind no longer matters.
   auto& problems = *report->mutable_problems();
   const auto is_of_leader = [](const Problem& each) {
-    return each.kind() >= PROBLEM_BEHIND && each.kind() <= PROBLEM_REJECTS_APPENDS;
+    return (each.kind() >= PROBLEM_BEHIND && each.kind() <= PROBLEM_REJECTS_APPENDS) ||
+           each.kind() == PROBLEM_CATCHING_UP;
   };
   problems.erase(std::remove_if(problems.begin(), problems.end(), is_of_leader), problems.end());
 }
@@ -84,6 +85,9 @@ NodeReport ReportOf(const StreamList& list) {
   report.set_alarm(list.node().alarm());
   report.set_version(list.node().version());
   report.set_certificate_expires_s(list.node().certificate_expires_s());
+  *report.mutable_members() = list.node().members();
+  report.set_replicas(list.node().replicas());
+  if (list.node().has_group_summary()) *report.mutable_groups() = list.node().group_summary();
   AddConnections(list, &report);
   AddLeadership(list, &report);
   AddProblems(list, &report);
@@ -104,7 +108,10 @@ void DeposeOldLeaders(const Node& listed, NodeReports* reports) {
       const uint64_t successor = newest[leader.group()].node();
       return successor != node && FindListed(listed, successor) != nullptr;
     };
-    if (report.leads_other_groups() || report.leaders().empty()) continue;
+    if (report.leads_other_groups() ||
+        report.replicas() > static_cast<uint64_t>(std::max(report.leaders_size(), 1)) ||
+        report.leaders().empty())
+      continue;
     if (absl::c_all_of(report.leaders(), has_other_leader)) Depose(&report);
   }
 }

@@ -14,6 +14,9 @@ namespace hawser::admin {
 // silent.
 inline constexpr int64_t kReportDelayMs = 6000;
 
+// A node renews the report that it shares within this time.
+inline constexpr int64_t kSharedMs = 1000;
+
 // The newest report of each node that has sent one, and that of this node.
 using NodeReports = std::map<uint64_t, NodeReport>;
 

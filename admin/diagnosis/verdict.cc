@@ -87,19 +87,6 @@ Quorum QuorumOf(const Cluster& cluster, const VoterSet& set) {
   return quorum;
 }
 
-// Returns "node a" or "nodes a, b".
-std::string NodesText(const MemberPointers& members) {
-  const auto append = [](std::string* out, const Member* member) { *out += NameOf(*member); };
-  return absl::StrCat(members.size() == 1 ? "node " : "nodes ",
-                      absl::StrJoin(members, ", ", append));
-}
-
-// Returns "2 of 3 voters are healthy".
-std::string HealthyText(size_t healthy, uint32_t voters) {
-  return absl::StrCat(healthy, " of ", voters, voters == 1 ? " voter" : " voters",
-                      healthy == 1 ? " is" : " are", " healthy");
-}
-
 std::string QuorumText(const Quorum& quorum) {
   const size_t working = quorum.working.size();
   const size_t unknown = quorum.unknown_state.size();
@@ -135,30 +122,23 @@ std::string QuorumText(const Quorum& quorum) {
 Verdict VerdictOf(const Cluster& cluster,
                   const google::protobuf::RepeatedPtrField<VoterSet>& sets) {
   Quorum worst;
-  uint64_t worst_groups = 0;  // Those of all sets with the rank of `worst`.
-  uint64_t all_groups = 0;
   for (const VoterSet& set : sets) {
     Quorum quorum = QuorumOf(cluster, set);
-    if (worst.voters == 0 || quorum.rank() < worst.rank()) {
-      worst = std::move(quorum);
-      worst_groups = set.groups();
-    } else if (quorum.rank() == worst.rank()) {
-      worst_groups += set.groups();
-    }
-    all_groups += set.groups();
-  }
-  std::string text = QuorumText(worst);
-  // A member is behind if it is so in any group.
-  const bool is_upper_limit =
-      all_groups > 1 && absl::c_any_of(cluster.members(), [](const Member& each) {
-        return each.state() == kMemberBehind && !each.non_voter();
-      });
-  if (sets.size() > 1 || is_upper_limit) {
-    absl::StrAppend(&text, " This applies to ", is_upper_limit ? "up to " : "", worst_groups,
-                    " of ", all_groups, " groups.");
+    if (worst.voters == 0 || quorum.rank() < worst.rank()) worst = std::move(quorum);
   }
   return {worst.voters, static_cast<uint32_t>(worst.working.size()), worst.needed(),
-          worst.outlook == Outlook::kSplit, text};
+          worst.outlook == Outlook::kSplit, QuorumText(worst)};
+}
+
+std::string NodesText(const MemberPointers& members) {
+  const auto append = [](std::string* out, const Member* member) { *out += NameOf(*member); };
+  return absl::StrCat(members.size() == 1 ? "node " : "nodes ",
+                      absl::StrJoin(members, ", ", append));
+}
+
+std::string HealthyText(size_t healthy, uint32_t voters) {
+  return absl::StrCat(healthy, " of ", voters, voters == 1 ? " voter" : " voters",
+                      healthy == 1 ? " is" : " are", " healthy");
 }
 
 bool HasLost(const Member& from, const Member& to) {

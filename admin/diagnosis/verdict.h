@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "admin/admin.pb.h"
 
@@ -26,8 +27,14 @@ struct Verdict {
   std::string text;
 };
 
+// Judges a single group, which has two `sets` in a joint configuration.
 // REQUIRES: the members of `cluster` are ordered by node id, and `sets` is not empty.
 Verdict VerdictOf(const Cluster& cluster, const google::protobuf::RepeatedPtrField<VoterSet>& sets);
+
+// Returns "node a" or "nodes a, b".
+std::string NodesText(const std::vector<const Member*>& members);
+// Returns "2 of 3 voters are healthy".
+std::string HealthyText(size_t healthy, uint32_t voters);
 
 // Returns true if `from` reports that it has lost `to`, and `to` does not report the opposite.
 bool HasLost(const Member& from, const Member& to);

@@ -16,9 +16,6 @@
 namespace hawser::admin {
 namespace {
 
-// A node renews the report that it shares each second, and one of 0.3.5 within this time.
-constexpr int64_t kSharedMs = 3000;
-
 // Returns the part of "host:port" before the port.
 absl::string_view HostOf(absl::string_view address) {
   return address.substr(0, address.rfind(':'));
@@ -103,6 +100,18 @@ std::string MemberRow(const Member& member, const StreamList& list) {
       DelayCell(member.delay()), "</tr>\n");
 }
 
+// Returns the text of `problem`, in which its groups are links.
+std::string ProblemHtml(const Problem& problem) {
+  const absl::string_view text = problem.text();
+  const std::string ids = absl::StrCat(": ", absl::StrJoin(problem.groups(), ", "));
+  const size_t begin = text.rfind(ids);
+  if (problem.groups().empty() || begin == absl::string_view::npos) return TextHtml(text);
+  const auto append = [](std::string* out, uint64_t group) { *out += GroupLink(group); };
+  return absl::StrCat(TextHtml(text.substr(0, begin)), ": ",
+                      absl::StrJoin(problem.groups(), ", ", append),
+                      TextHtml(text.substr(begin + ids.size())));
+}
+
 }  // namespace
 
 std::string Banner(const Cluster& cluster) {
@@ -112,8 +121,7 @@ std::string Banner(const Cluster& cluster) {
   };
   if (cluster.problems().empty()) {
     const bool is_good = IsCertain(cluster) && AreVotersLinked(cluster);
-    return is_good ? banner(" good", "This node is healthy.")
-                   : banner("", "This node sees no problem.");
+    return is_good ? banner(" good", "This node is healthy.") : banner("", "");
   }
   std::string items;
   bool only_warnings = cluster.working() >= cluster.needed();
@@ -121,13 +129,8 @@ std::string Banner(const Cluster& cluster) {
     const Problem& problem = cluster.problems(i);
     only_warnings = only_warnings && IsWarning(problem.kind());
     absl::StrAppend(&items, "<li data-key=", problem.kind(), "-", problem.node(), ">",
-                    TextHtml(problem.text()));
-    if (!SharesAdviceWithNext(cluster, i)) {
-      absl::StrAppend(&items, "<div class=advice>", EscapeHtml(problem.advice()),
-                      " <span class=quiet>Runbook: ", EscapeHtml(problem.runbook()),
-                      "</span></div>");
-    }
-    items += "</li>";
+                    ProblemHtml(problem),
+                    SharesAdviceWithNext(cluster, i) ? "" : AdviceHtml(problem), "</li>");
   }
   return banner(only_warnings ? " warn" : " bad", absl::StrCat("<ul>", items, "</ul>"));
 }

@@ -8,6 +8,7 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "absl/time/time.h"
+#include "admin/diagnosis/health.h"
 #include "admin/diagnosis/members.h"
 #include "admin/diagnosis/wording.h"
 #include "base/units_text.h"
@@ -60,6 +61,17 @@ std::string PeerCell(const Stream& stream) {
                   stream.not_member() ? "not a member" : "");
 }
 
+std::string GroupLink(uint64_t group, absl::string_view prefix) {
+  return absl::StrCat("<a href=\"/group/", group, "\">", prefix, group, "</a>");
+}
+
+std::string AdviceHtml(const Problem& problem) {
+  if (problem.advice().empty()) return "";
+  return absl::StrCat("<span class=advice>", EscapeHtml(problem.advice()),
+                      " <span class=quiet>Runbook: ", EscapeHtml(problem.runbook()),
+                      "</span></span>");
+}
+
 std::string Badge(bool good, absl::string_view text) {
   return absl::StrCat("<span class=\"badge ", good ? "good" : "bad", "\">", EscapeHtml(text),
                       "</span>");
@@ -92,9 +104,10 @@ std::string ShareText(uint64_t part, uint64_t whole) {
 std::string BehindCell(const Behind* behind, bool responds) {
   if (behind == nullptr) return Cell("Behind", kNoValue);
   if (behind->age_ms() < kBehindMsMin) {
-    return Cell("Behind", behind->unknown() || !responds ? "unknown" : "up to date");
+    const bool is_known = !behind->unknown() && responds && !behind->gets_snapshot();
+    return Cell("Behind", is_known ? "up to date" : "unknown");
   }
-  return Cell("Behind", Counted(behind->entries(), "entry"),
+  return Cell("Behind", EntriesText(*behind),
               absl::StrCat(BytesText(behind->bytes()), ", ", AgeText(behind->age_ms()),
                            behind->group() == 0 ? "" : absl::StrCat(", group ", behind->group())));
 }

@@ -29,6 +29,11 @@ std::string NameCell(absl::string_view label, absl::string_view html, absl::stri
 // Returns a table cell with the name of a peer, which leads to the page of its stream.
 std::string PeerCell(const Stream& stream);
 
+// Returns a link to the page of `group`, whose text is `prefix` and the id.
+std::string GroupLink(uint64_t group, absl::string_view prefix = "");
+// Returns a line with the advice and the runbook of `problem`, or "" if it has none.
+std::string AdviceHtml(const Problem& problem);
+
 std::string Badge(bool good, absl::string_view text);
 
 // Returns the name of a kind of link of `stream`: "gRPC", "RDMA", "RDMA (emulated)" or kNoValue.

@@ -6,8 +6,11 @@
 #include <utility>
 
 #include "absl/functional/function_ref.h"
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 #include "admin/diagnosis/cluster.h"
+#include "admin/diagnosis/group_lists.h"
 #include "admin/diagnosis/health.h"
 #include "admin/diagnosis/members.h"
 #include "admin/diagnosis/wording.h"
@@ -57,6 +60,11 @@ std::vector<ElectionCount> AllElections(const Node& node) {
   return all;
 }
 
+// Returns "no_leader" for GROUP_NO_LEADER.
+std::string LabelOf(GroupCondition condition) {
+  return absl::AsciiStrToLower(absl::StripPrefix(GroupCondition_Name(condition), "GROUP_"));
+}
+
 constexpr FigureOf<Node> kNodeFigures[] = {
     {"hawser_connections_refused_total", kCounter, "reason",
      "Connections that were refused, or closed before they belonged to a peer.",
@@ -104,8 +112,21 @@ constexpr FigureOf<Node> kNodeFigures[] = {
      [](const Node& node, Emit emit) {
        for (const Figure& each : node.application().figures()) emit(each.name(), each.value());
      }},
-    {"hawser_transfers", kGauge, nullptr, "Running snapshots and streamed bodies.",
-     [](const Node& node, Emit emit) { emit("", node.transfers_size()); }},
+    {"hawser_transfers", kGauge, nullptr, "Running and waiting snapshots and streamed bodies.",
+     [](const Node& node, Emit emit) {
+       emit("", node.transfers_size() + D(node.transfers_unlisted()));
+     }},
+    {"hawser_replicas", kGauge, nullptr, "The Raft groups of this node that have members.",
+     [](const Node& node, Emit emit) { emit("", D(node.replicas())); }},
+    {"hawser_replicas_leading", kGauge, nullptr, "Those of these groups that this node leads.",
+     [](const Node& node, Emit emit) { emit("", D(node.group_summary().leads())); }},
+    {"hawser_thread_late_seconds", kGauge, "thread",
+     "How long messages have waited for a thread's next Deliver, from 5 s on.",
+     [](const Node& node, Emit emit) {
+       for (const RaftThread& each : node.group_summary().threads()) {
+         emit(absl::StrCat(each.thread()), D(each.late_ms()) / 1000);
+       }
+     }},
     {"hawser_group_messages_total", kCounter, "group",
      "Messages that a Raft group has sent since it has been among the busiest.",
      [](const Node& node, Emit emit) {
@@ -127,8 +148,8 @@ constexpr FigureOf<StreamList> kRoleFigures[] = {
 
 constexpr FigureOf<Cluster> kClusterFigures[] = {
     {"hawser_members", kGauge, nullptr,
-     "The voters. With several sets of voters, those of the set that is closest to the loss of its "
-     "majority. If the program has set no members, this node and its peers.",
+     "The voters. With several groups, those of the group that is closest to the loss of its "
+     "quorum. If the program has set no members, this node and its peers.",
      [](const Cluster& cluster, Emit emit) {
        emit("", cluster.voters() > 0 ? D(cluster.voters()) : D(cluster.members_size()));
      }},
@@ -137,6 +158,19 @@ constexpr FigureOf<Cluster> kClusterFigures[] = {
      [](const Cluster& cluster, Emit emit) { emit("", cluster.working()); }},
     {"hawser_members_needed", kGauge, nullptr, "The members that a quorum needs.",
      [](const Cluster& cluster, Emit emit) { emit("", cluster.needed()); }},
+    {"hawser_groups", kGauge, nullptr, "The Raft groups of the whole cluster.",
+     [](const Cluster& cluster, Emit emit) {
+       if (cluster.groups().has_weakest()) emit("", D(cluster.groups().groups()));
+     }},
+    {"hawser_groups_listed", kGauge, "condition",
+     "The groups or replicas of the whole cluster that have a condition, such as no_leader.",
+     [](const Cluster& cluster, Emit emit) {
+       for (int i = GROUP_FINE + 1; cluster.groups().has_weakest() && i <= GroupCondition_MAX;
+            ++i) {
+         const auto condition = static_cast<GroupCondition>(i);
+         emit(LabelOf(condition), D(CountOf(cluster.groups(), condition)));
+       }
+     }},
 };
 
 constexpr FigureOf<Stream> kStreamFigures[] = {
@@ -415,11 +449,28 @@ MetricFamily MemberInfoOf(const Node& node) {
   return family;
 }
 
+MetricFamily GroupInfoOf(const Cluster& cluster) {
+  MetricFamily family = Family("hawser_listed_group_info",
+                               "Always 1, for the first group with each condition. The node is 0 "
+                               "if it is the whole group's.",
+                               kGauge);
+  GroupCondition previous = GROUP_FINE;
+  for (const GroupList& list : cluster.groups().lists()) {
+    if (std::exchange(previous, list.condition()) == list.condition()) continue;
+    ClientMetric& metric = family.metric.emplace_back();
+    metric.label = {{"condition", LabelOf(list.condition())},
+                    {"group", absl::StrCat(list.groups(0).group())},
+                    {"node", absl::StrCat(list.node())}};
+    metric.gauge.value = 1;
+  }
+  return family;
+}
+
 }  // namespace
 
 std::vector<MetricFamily> MetricsOf(const StreamList& list) {
   std::vector<MetricFamily> families = {InfoOf(list.node()), BuildInfoOf(list.node()),
-                                        MemberInfoOf(list.node())};
+                                        MemberInfoOf(list.node()), GroupInfoOf(list.cluster())};
   for (const FigureOf<Node>& figure : kNodeFigures) {
     families.push_back(Family(figure.name, figure.help, figure.type));
     Collect(figure, list.node(), {}, &families.back());

@@ -39,7 +39,11 @@ h2 { font-size: 14px; margin: 0; padding: 12px 16px; border-bottom: 1px solid va
 .banner { background: var(--border); border-radius: 8px; margin-bottom: 16px; padding: 10px 16px; }
 .banner ul { margin: 0; padding-left: 18px; }
 .banner li + li { margin-top: 6px; }
-.advice { color: var(--text); }
+.advice { color: var(--text); display: block; }
+.finding { margin: 12px 16px; overflow-wrap: anywhere; }
+.banner a { text-decoration: underline; }
+#replicas td, #cluster td { white-space: normal; }
+.badge { white-space: nowrap; }
 #lost {
   border: 2px solid var(--bad); font-weight: 600; position: sticky; top: 8px; z-index: 1;
 }
@@ -108,10 +112,9 @@ figcaption .quiet { display: block; font-size: 12px; }
 #link { grid-column: 1 / -1; }
 #link .plot { height: 48px; }
 #link .scale { justify-content: space-around; }
-@media (min-width: 641px) and (max-width: 1200px) {
+@media (min-width: 861px) and (max-width: 1200px) {
   #streams th, #streams td { padding-left: 10px; white-space: normal; }
   #streams td:first-child { padding-left: 16px; }
-  #streams .badge { white-space: nowrap; }
   #streams .why { min-width: 90px; }
   #streams .plot { width: 100px; }
 }
@@ -119,8 +122,8 @@ figcaption .quiet { display: block; font-size: 12px; }
   .columns { grid-template-columns: minmax(0, 1fr); }
   body { padding: 12px; }
 }
-/* On a phone, each row of a table is a block with a line for each cell. */
-@media (max-width: 640px) {
+/* On a narrow screen, each row of a table is a block with a line for each cell. */
+@media (max-width: 860px) {
   table, tbody { display: block; }
   .rows tr:first-child { display: none; }
   tr { border-top: 1px solid var(--border); display: block; padding: 8px 0; }

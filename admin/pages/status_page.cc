@@ -6,15 +6,20 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
+#include "admin/diagnosis/group_lists.h"
+#include "admin/diagnosis/group_verdict.h"
+#include "admin/diagnosis/group_view.h"
 #include "admin/diagnosis/health.h"
 #include "admin/diagnosis/members.h"
 #include "admin/diagnosis/wording.h"
 #include "admin/pages/charts.h"
 #include "admin/pages/cluster_card.h"
+#include "admin/pages/groups_card.h"
 #include "admin/pages/html.h"
 #include "admin/pages/metrics.h"
 #include "admin/pages/page_files.h"
@@ -28,6 +33,8 @@ namespace {
 
 constexpr char kHtml[] = "text/html; charset=utf-8";
 constexpr uint64_t kEventsShown = 25;
+constexpr int kTransfersShown = 20;
+constexpr int kFrontGroupsShown = 2;  // Of each list.
 
 // Returns the tag for the name of `event`. A stream that has stopped working has a red event of its
 // own.
@@ -69,12 +76,12 @@ std::string EventsCard(const History& history, uint64_t node, int64_t now_ms) {
       rows, "</table>", note, "</section>\n");
 }
 
-std::string GroupsCard(const History& history) {
+std::string BusiestCard(const History& history) {
   if (history.samples().empty() || history.samples().rbegin()->groups_size() < 2) return "";
   std::string rows;
   for (const GroupSample& group : history.samples().rbegin()->groups()) {
     absl::StrAppend(&rows, "<tr data-key=", group.group(), ">",
-                    Cell("Raft group", absl::StrCat(group.group())),
+                    HtmlCell("Raft group", GroupLink(group.group())),
                     Cell("Messages", RateText(group.messages_per_s())),
                     Cell("Payload", ByteRateText(group.bytes_per_s())), "</tr>");
   }
@@ -88,8 +95,18 @@ std::string GroupsCard(const History& history) {
 std::string TransfersCard(const StreamList& list) {
   if (list.node().transfers().empty()) return "";
   std::string rows;
+  uint64_t unlisted = list.node().transfers_unlisted();
+  int shown = 0;
   for (const Transfer& transfer : list.node().transfers()) {
-    absl::StrAppend(&rows, "<tr>", Cell("Name", transfer.name()),
+    if (++shown > kTransfersShown) {
+      ++unlisted;
+      continue;
+    }
+    const std::string group =
+        transfer.name() == "snapshot"
+            ? absl::StrCat("<small>", GroupLink(transfer.group(), "group "), "</small>")
+            : "";
+    absl::StrAppend(&rows, "<tr>", HtmlCell("Name", EscapeHtml(transfer.name()) + group),
                     NameCell("Peer", EscapeHtml(NameIn(list, transfer.node()))),
                     Cell("Sent", ProgressText(transfer)),
                     Cell("Received", BytesText(transfer.bytes_received())),
@@ -99,7 +116,9 @@ std::string TransfersCard(const StreamList& list) {
       "<section class=card data-key=transfers><h2>Snapshots and content</h2><table "
       "class=rows><tr><th>Name"
       "<th>Peer<th>Sent<th>Received<th>Age</tr>",
-      rows, "</table></section>\n");
+      rows, "</table>",
+      unlisted == 0 ? "" : absl::StrCat("<p class=note>and ", unlisted, " more</p>"),
+      "</section>\n");
 }
 
 // Returns a page that begins with the verdict. Its title begins with "!" if there is a problem.
@@ -123,11 +142,14 @@ HttpResponse Page(const StreamList& list, const std::string& title, const std::s
 }
 
 HttpResponse FrontPage(const StreamList& list, const History& history, int64_t now_ms) {
+  const Cluster& cluster = list.cluster();
+  const std::string groups =
+      HasManyGroups(cluster) ? GroupListsCard(cluster, kFrontGroupsShown) : "";
   return Page(
       list, absl::StrCat("Node ", NameOf(list.node()), ", ", list.node().cluster_id()),
-      absl::StrCat(ClusterCard(list), StreamsCard(list, history, now_ms),
+      absl::StrCat(ClusterCard(list), groups, StreamsCard(list, history, now_ms),
                    "<div class=columns data-key=columns><div>", EventsCard(history, 0, now_ms),
-                   "</div><div>", TransfersCard(list), GroupsCard(history), "</div></div>"),
+                   "</div><div>", TransfersCard(list), BusiestCard(history), "</div></div>"),
       now_ms);
 }
 
@@ -220,10 +242,29 @@ HttpResponse PeerPage(absl::string_view node, const StreamList& list, const Hist
                      FiguresCard(list, std::string(node))),
         now_ms);
   }
+  uint64_t id = 0;
+  const bool is_id = absl::SimpleAtoi(node, &id) && id != list.node().node();
+  if (is_id && (list.node().is_starting() || FindListed(list.node(), id) != nullptr)) {
+    return Page(list, "No stream yet",
+                "<p id=missing>This node has no stream to that node yet.</p>", now_ms);
+  }
   HttpResponse page =
       Page(list, "No such peer", "<p id=missing>This node has no peer with that id.</p>", now_ms);
   page.status = 404;
   return page;
+}
+
+// `own` is what this node sees of `group`, unless its event loop is blocked.
+HttpResponse GroupPage(uint64_t group, const std::optional<GroupView>& own, const StreamList& list,
+                       int64_t now_ms) {
+  std::vector<GroupView> views;
+  if (own.has_value()) views.push_back(*own);
+  for (const Member& member : list.cluster().members()) {
+    if (!Responds(member)) continue;
+    views.insert(views.end(), member.report().views().begin(), member.report().views().end());
+  }
+  return Page(list, absl::StrCat("Group ", group, ", ", list.node().cluster_id()),
+              GroupCard(JoinViews(group, views, list.cluster()), list.cluster()), now_ms);
 }
 
 HttpResponse JsonPage(const StreamList& list) {
@@ -235,7 +276,8 @@ HttpResponse JsonPage(const StreamList& list) {
 }  // namespace
 
 HttpResponse PageAt(const std::string& path, const StreamList& list,
-                    const HistoryRecorder& recorder, absl::Time now) {
+                    const HistoryRecorder& recorder, absl::Time now,
+                    const std::function<std::optional<GroupView>(uint64_t group)>& view_of) {
   const int64_t now_ms = absl::ToUnixMillis(now);
   if (path == "/") return FrontPage(list, recorder.Get(), now_ms);
   if (path == "/metrics") {
@@ -248,6 +290,15 @@ HttpResponse PageAt(const std::string& path, const StreamList& list,
     const std::vector<std::string> problems = ProblemsOf(list, now);
     return {problems.empty() ? 200 : 503, "text/plain; charset=utf-8",
             problems.empty() ? "healthy\n" : absl::StrCat(absl::StrJoin(problems, "\n"), "\n")};
+  }
+  if (path == "/groups") {
+    return Page(list, absl::StrCat("Groups, ", list.node().cluster_id()),
+                GroupListsCard(list.cluster(), kListedGroupsMax), now_ms);
+  }
+  uint64_t group = 0;
+  if (absl::string_view id = path;
+      absl::ConsumePrefix(&id, "/group/") && absl::SimpleAtoi(id, &group)) {
+    return GroupPage(group, view_of ? view_of(group) : std::nullopt, list, now_ms);
   }
   absl::string_view node = path;
   if (absl::ConsumePrefix(&node, "/peer/")) return PeerPage(node, list, recorder.Get(), now_ms);

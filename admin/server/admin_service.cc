@@ -58,11 +58,13 @@ grpc::ServerUnaryReactor* FinishWith(grpc::CallbackServerContext* context,
 }  // namespace
 
 AdminService::AdminService(NodeId node, const LogSink* log_sink, const Permissions* permissions,
-                           StatusPoller* poller, Changes changes, uint32_t stalled_ms)
+                           StatusPoller* poller, ViewOf view_of, Changes changes,
+                           uint32_t stalled_ms)
     : node_(node),
       log_sink_(log_sink),
       permissions_(permissions),
       poller_(poller),
+      view_of_(std::move(view_of)),
       changes_(std::move(changes)),
       stalled_ms_(stalled_ms) {}
 
@@ -133,6 +135,19 @@ grpc::ServerUnaryReactor* AdminService::GetStream(grpc::CallbackServerContext* c
     const Stream* const stream = StreamTo(snapshot.list, node);
     if (stream == nullptr) return NoSuchPeer(node);
     *response = *stream;
+    return grpc::Status::OK;
+  });
+}
+
+grpc::ServerUnaryReactor* AdminService::GetGroup(grpc::CallbackServerContext* context,
+                                                 const GetGroupRequest* request,
+                                                 GroupView* response) {
+  const grpc::Status status = Check(*context, &Permissions::MayRead, "GetGroup");
+  if (!status.ok()) return FinishWith(context, status);
+  return Respond(context, [this, response, group = request->group()](const Snapshot& snapshot) {
+    std::optional<GroupView> view = snapshot.responds ? view_of_(group) : std::nullopt;
+    if (!view) return grpc::Status(grpc::StatusCode::UNAVAILABLE, "the event loop is blocked");
+    *response = *std::move(view);
     return grpc::Status::OK;
   });
 }

@@ -8,6 +8,7 @@
 #include <array>
 #include <atomic>
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -34,9 +35,12 @@ class AdminService : public Admin::CallbackService {
     std::function<absl::Status(NodeId)> measure;
   };
 
+  // Returns this node's view of a group, or nothing if the event loop does not respond.
+  using ViewOf = std::function<std::optional<GroupView>(GroupId group)>;
+
   // `node` is the id of this node. All pointers must outlive the service.
   AdminService(NodeId node, const LogSink* log_sink, const Permissions* permissions,
-               StatusPoller* poller, Changes changes, uint32_t stalled_ms);
+               StatusPoller* poller, ViewOf view_of, Changes changes, uint32_t stalled_ms);
 
   // Returns the number of calls that were refused because the caller had no permission.
   uint64_t refused() const { return refused_.load(); }
@@ -47,6 +51,8 @@ class AdminService : public Admin::CallbackService {
                                         StreamList* response) override;
   grpc::ServerUnaryReactor* GetStream(grpc::CallbackServerContext* context,
                                       const GetStreamRequest* request, Stream* response) override;
+  grpc::ServerUnaryReactor* GetGroup(grpc::CallbackServerContext* context,
+                                     const GetGroupRequest* request, GroupView* response) override;
   grpc::ServerWriteReactor<StreamsUpdate>* WatchStreams(
       grpc::CallbackServerContext* context, const WatchStreamsRequest* request) override;
   grpc::ServerUnaryReactor* GetHistory(grpc::CallbackServerContext* context,
@@ -92,6 +98,7 @@ class AdminService : public Admin::CallbackService {
   const LogSink* const log_sink_;
   const Permissions* const permissions_;
   StatusPoller* const poller_;
+  const ViewOf view_of_;
   const Changes changes_;
   const uint32_t stalled_ms_;
   std::atomic<uint64_t> refused_{0};

@@ -9,10 +9,6 @@
 namespace hawser::admin {
 namespace {
 
-bool HasSeveralGroups(const Node& node) {
-  return node.voter_sets_size() > 1 || (KnowsMembers(node) && node.voter_sets(0).groups() > 1);
-}
-
 void ReplaceMembers(const RaftView& view, StreamList* list) {
   std::map<NodeId, const RaftView::Member*> ordered;
   for (const RaftView::Member& each : view.members) ordered.emplace(each.member.node, &each);
@@ -20,7 +16,6 @@ void ReplaceMembers(const RaftView& view, StreamList* list) {
   node->clear_members();
   node->clear_voter_sets();
   VoterSet voters;
-  voters.set_groups(1);
   for (const auto& [id, each] : ordered) {
     ListedMember* const listed = node->add_members();
     listed->set_node(id);
@@ -40,7 +35,7 @@ void ReplaceMembers(const RaftView& view, StreamList* list) {
 void ApplyRaftView(const RaftView& view, StreamList* list) {
   Node* const node = list->mutable_node();
   node->set_alarm(CleanText(view.alarm));
-  if (HasSeveralGroups(*node)) return;
+  if (node->replicas() > 1) return;
   if (!view.members.empty()) ReplaceMembers(view, list);
   const bool deposed = node->leads() && view.role == RaftRole::kFollower;
   if (view.role != RaftRole::kUnknown) node->set_leads(view.role == RaftRole::kLeader);

@@ -1,14 +1,15 @@
 #include "admin/server/report_exchange.h"
 
 #include <cmath>
+#include <set>
 #include <utility>
 #include <vector>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "admin/diagnosis/members.h"
-#include "admin/diagnosis/remote_text.h"
 #include "base/clock.h"
 #include "transport/internal/adapter_api.h"
 #include "transport/wire/clean_text.h"
@@ -18,22 +19,15 @@ namespace {
 
 constexpr int64_t kSecondNs = 1000 * kMs;
 constexpr int64_t kAskEveryNs = 2 * kSecondNs;
-constexpr int64_t kReportAgeMaxNs = 7 * kSecondNs;
+constexpr int64_t kWantedNs = 30 * kSecondNs;
+constexpr size_t kWantedGroupsMax = 16;
 constexpr absl::Duration kPatience = absl::Seconds(2);
-constexpr size_t kReportBytesMax = 64 * 1024;
 constexpr size_t kStatusBytesMax = 4096;
 constexpr int kFiguresMax = 32;
 
 bool IsFigureName(absl::string_view name) {
   return !name.empty() &&
          name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789_") == absl::string_view::npos;
-}
-
-// Makes a peer's report safe for logs, terminals, links and printed commands.
-void CleanReport(NodeReport* report) {
-  CleanTexts(report);
-  if (!IsHostPort(report->admin_address())) report->clear_admin_address();
-  if (!IsHostPort(report->http_address())) report->clear_http_address();
 }
 
 }  // namespace
@@ -77,55 +71,70 @@ void ReportExchange::Ask(const StreamList& list, int64_t now_ns, absl::Time now)
     if (stream.state() != "up" || !member || !stream.drain().empty() || stream.draining_there()) {
       continue;
     }
-    AdapterApi(transport_)
-        .AskForStatus(stream.node(), now + kPatience,
-                      [shared = shared_, node = stream.node(), now_ns](const CallResult& result) {
-                        Shared::Received received;
-                        if (result.status != CallStatus::kOk ||
-                            result.response.size() > kReportBytesMax ||
-                            !received.report.ParseFromArray(
-                                result.response.data(), static_cast<int>(result.response.size())) ||
-                            received.report.node() != node) {
-                          return;
-                        }
-                        CleanReport(&received.report);
-                        received.time_ns = now_ns;
-                        MutexLock lock(&shared->mu);
-                        shared->reports[node] = std::move(received);
-                      });
+    const auto keep = [shared = shared_, node = stream.node(), now_ns](const CallResult& result) {
+      NodeReport report;
+      if (result.status != CallStatus::kOk || result.response.size() > kReportBytesMax ||
+          !report.ParseFromArray(result.response.data(),
+                                 static_cast<int>(result.response.size())) ||
+          report.node() != node) {
+        return;
+      }
+      MutexLock lock(&shared->mu);
+      shared->arrived[node] = {std::move(report), now_ns / kMs};
+    };
+    AdapterApi(transport_).AskForStatus(stream.node(), now + kPatience, keep);
   }
 }
 
-NodeReports ReportExchange::Reports(int64_t now_ns) const {
-  NodeReports reports;
-  MutexLock lock(&shared_->mu);
-  for (auto it = shared_->reports.begin(); it != shared_->reports.end();) {
-    const auto each = it++;
-    const int64_t age_ns = now_ns - each->second.time_ns;
-    if (age_ns > kReportAgeMaxNs) {
-      shared_->reports.erase(each);
-    } else {
-      reports.emplace(each->first, each->second.report).first->second.set_age_ms(age_ns / kMs);
+void ReportExchange::Want(GroupId group, int64_t now_ns) {
+  MutexLock lock(&mu_);
+  wanted_ns_[group] = now_ns;
+  if (wanted_ns_.size() <= kWantedGroupsMax) return;
+  const auto is_older = [](const auto& a, const auto& b) { return a.second < b.second; };
+  wanted_ns_.erase(absl::c_min_element(wanted_ns_, is_older));
+}
+
+NodeReport ReportExchange::OwnReport(int64_t now_ns, StreamList* list) {
+  MutexLock lock(&mu_);
+  *list->mutable_node()->mutable_application() = application_;
+  NodeReport own = ReportOf(*list);
+  own.MergeFrom(addresses_);
+  for (const auto& [group, wanted_ns] : wanted_ns_) {
+    if (now_ns - wanted_ns < kWantedNs) own.add_wanted_groups(group);
+  }
+  return own;
+}
+
+void ReportExchange::AddViews(const NodeReports& others, NodeReport* own) const {
+  std::set<GroupId> wanted;
+  for (const auto& [node, report] : others) {
+    for (const GroupId group : report.wanted_groups()) {
+      if (node != own->node() && wanted.size() < 2 * kWantedGroupsMax) wanted.insert(group);
     }
   }
-  return reports;
+  for (const GroupId group : wanted) {
+    std::optional<GroupView> view = view_of_(group);
+    if (!view.has_value()) return;
+    *own->add_views() = *std::move(view);
+  }
 }
 
 void ReportExchange::Update(int64_t now_ns, absl::Time now, StreamList* list) {
-  NodeReport own;
+  Shared::Arrived arrived;
   {
-    MutexLock lock(&mu_);
-    *list->mutable_node()->mutable_application() = application_;
-    own = ReportOf(*list);
-    own.MergeFrom(addresses_);
+    MutexLock lock(&shared_->mu);
+    arrived.swap(shared_->arrived);
   }
-  NodeReports reports = Reports(now_ns);
+  for (auto& [node, each] : arrived) reports_.Add(std::move(each.first), each.second);
+  NodeReports reports = reports_.Current(cluster_, now_ns / kMs);
+  NodeReport own = OwnReport(now_ns, list);
+  AddViews(reports, &own);
   reports[own.node()] = own;
-  *list->mutable_cluster() = ClusterOf(*list, reports, now);
-  if (const Member* const judged = FindMember(list->cluster(), own.node())) {
+  *list->mutable_cluster() = cluster_ = ClusterOf(*list, reports, now);
+  if (const Member* const judged = FindMember(cluster_, own.node())) {
     list->mutable_node()->set_leads(judged->report().leads());
   }
-  AdapterApi(transport_).ShareStatus(own.SerializeAsString());
+  AdapterApi(transport_).ShareStatus(SharedReport(own.node(), reports).SerializeAsString());
   Ask(*list, now_ns, now);
 }
 

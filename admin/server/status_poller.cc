@@ -6,6 +6,7 @@
 
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
+#include "admin/diagnosis/health.h"
 #include "admin/diagnosis/members.h"
 #include "admin/server/raft_view.h"
 #include "admin/server/stream_proto.h"
@@ -158,6 +159,7 @@ SharedSnapshot StatusPoller::Look(const SharedSnapshot& before) {
   if (before != nullptr) KeepNames(before->list, &snapshot->list);
   ApplyRaftView(status.raft_view, &snapshot->list);
   ApplyMembers(&snapshot->list);
+  ExcuseLags(&snapshot->list);
   if (finish_) finish_(&snapshot->list);
   history_.Add(status, snapshot->list, absl::ToUnixMillis(absl::Now()));
   return snapshot;

@@ -194,6 +194,7 @@ void FillTransfer(const TransferStatus& from, Transfer* to) {
   to->set_bytes_sent(from.bytes_sent);
   to->set_bytes_received(from.bytes_received);
   to->set_bytes_total(from.bytes_total);
+  to->set_group(from.group);
 }
 
 void FillMembers(const TransportStatus& status, Node* node) {
@@ -206,8 +207,8 @@ void FillMembers(const TransportStatus& status, Node* node) {
   for (const hawser::VoterSet& from : status.voter_sets) {
     VoterSet* const set = node->add_voter_sets();
     set->mutable_voters()->Add(from.voters.begin(), from.voters.end());
-    set->set_groups(from.groups);
   }
+  node->set_replicas(status.replicas);
 }
 
 }  // namespace
@@ -233,6 +234,7 @@ void FillNode(const TransportStatus& status, Node* node) {
   for (const TransferStatus& transfer : status.transfers) {
     FillTransfer(transfer, node->add_transfers());
   }
+  node->set_transfers_unlisted(status.transfers_unlisted);
   for (int i = 0; i < kEvidenceCount; ++i) {
     if (status.elections.count[i] == 0) continue;
     ElectionCount* const elections = node->add_elections();
@@ -319,11 +321,15 @@ void FillStream(const PeerStatus& peer, Stream* stream) {
 
 void ApplyMembers(StreamList* list) {
   std::map<uint64_t, std::string> names;
-  for (const ListedMember& member : list->node().members()) names[member.node()] = member.name();
+  bool has_voters = false;
+  for (const ListedMember& member : list->node().members()) {
+    names[member.node()] = member.name();
+    has_voters = has_voters || member.votes();
+  }
   for (Stream& stream : *list->mutable_streams()) {
     const auto found = names.find(stream.node());
     if (found != names.end()) stream.set_name(found->second);
-    stream.set_not_member(found == names.end() && !list->node().voter_sets().empty());
+    stream.set_not_member(found == names.end() && has_voters);
   }
   list->mutable_node()->set_name(names[list->node().node()]);
 }

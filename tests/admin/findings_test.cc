@@ -135,10 +135,16 @@ TEST_F(FindingsTest, EveryMemberSeesTheProblemsOfEveryStream) {
   ExpectEverywhere({PROBLEM_GRPC_LOST, PROBLEM_STALLED, PROBLEM_TOO_LARGE, PROBLEM_RDMA_LOST});
 }
 
-TEST_F(FindingsTest, MemberThatIsBehindNeedNotBeSoInAllGroups) {
-  lists_[1].mutable_node()->mutable_voter_sets(0)->set_groups(200);
-  StreamOf(1, 3)->mutable_behind()->set_age_ms(20000);
-  EXPECT_TRUE(absl::EndsWith(Judge(1, 2000).summary(), "This applies to up to 200 of 200 groups."));
+TEST_F(FindingsTest, PairsWithOneCauseShareAProblem) {
+  for (const auto& [node, peer] : {std::pair(1, 2), std::pair(1, 3), std::pair(2, 3)}) {
+    StreamOf(node, peer)->set_fallen_back(true);
+    StreamOf(node, peer)->set_rdma_text("the card has confirmed nothing");
+  }
+  ExpectEverywhere({PROBLEM_RDMA_LOST});
+  EXPECT_TRUE(
+      absl::StartsWith(Judge(1, 0).findings(1), "Nodes 1 and 2, 1 and 3, 2 and 3 use gRPC"));
+  StreamOf(2, 3)->set_rdma_text("this host has no RDMA device");
+  ExpectEverywhere({PROBLEM_RDMA_LOST, PROBLEM_RDMA_LOST});
 }
 
 TEST_F(FindingsTest, EveryMemberSeesADrain) {
@@ -158,7 +164,7 @@ TEST_F(FindingsTest, NodeThatIsNoMemberShowsItsOwnAlarmAndCertificate) {
   EXPECT_EQ(KindsSeenBy(3, 2000), (Kinds{PROBLEM_ALARM, PROBLEM_CERTIFICATE}));
 }
 
-TEST_F(FindingsTest, LeaderLacksItsQuorumOnlyIfAllOfItsGroupsDo) {
+TEST_F(FindingsTest, LeaderLacksItsQuorumOnlyIfItDoesInBothSetsOfVoters) {
   VoterSet* const other = lists_[1].mutable_node()->add_voter_sets();
   for (const uint64_t voter : {1, 2}) other->add_voters(voter);
   StreamOf(1, 2)->set_state("idle");
@@ -184,6 +190,9 @@ TEST_F(FindingsTest, StoppedAndKilledFollowersGetDifferentAdvice) {
   stream->set_state("idle");
   stream->set_down_reason("peer_silent");
   EXPECT_EQ(KindsSeenBy(1, 2000), Kinds{PROBLEM_SILENT});
+  stream->set_state_text("cannot connect to 127.0.0.1:7003: Connection refused");
+  EXPECT_EQ(KindsSeenBy(1, 2000), Kinds{PROBLEM_DOWN});
+  stream->clear_state_text();
   stream->set_down_reason("link_error");
   EXPECT_EQ(KindsSeenBy(1, 2000), Kinds{PROBLEM_DOWN});
 }

@@ -22,6 +22,7 @@ class Leader {
       peer.node = node;
       peer.state = PeerState::kUp;
       peer.logs.push_back({kGroup, /*sent_term=*/7, 1000, /*received_term=*/7, 0, 1000});
+      peer.logs[0].confirmed_term = 7;
       status.peers.push_back(peer);
     }
   }
@@ -123,20 +124,26 @@ TEST(ReplicationLagTest, BytesFollowTheSizesOfTheEntries) {
   EXPECT_EQ(BehindOf(lag, leader.status.peers[0]).bytes(), 110u * 100000);
 }
 
-TEST(ReplicationLagTest, FollowerWithoutLogLacksEverything) {
+TEST(ReplicationLagTest, FollowerThatGetsASnapshotLacksAtLeastWhatItHasLacked) {
   Leader leader;
+  const PeerStatus& peer = leader.status.peers[0];
   ReplicationLag lag;
   lag.Update(leader.status, 0);
-  // The process starts again without its data.
-  leader.log(0).confirmed_index = 0;
+  // The process starts again, with or without its data.
+  leader.log(0).confirmed_index = leader.log(0).confirmed_term = 0;
+  leader.log(1).sent_index = leader.log(1).confirmed_index = 1355;
   leader.status.transfers.push_back({2, /*call=*/9, "snapshot", 0, 0, 0, 0});
   lag.Update(leader.status, 12000);
-  EXPECT_EQ(BehindOf(lag, leader.status.peers[0]).entries(), 1000u);
-  EXPECT_EQ(BehindOf(lag, leader.status.peers[0]).age_ms(), 12000);
+  EXPECT_EQ(BehindOf(lag, peer).entries(), 355u);
+  EXPECT_EQ(BehindOf(lag, peer).age_ms(), 0);
+  EXPECT_TRUE(BehindOf(lag, peer).is_lower_limit());
+  EXPECT_TRUE(BehindOf(lag, peer).gets_snapshot());
   leader.status.transfers.clear();
-  leader.log(0).confirmed_index = 1000;
+  leader.log(0).confirmed_index = 1355;
+  leader.log(0).confirmed_term = 7;
   lag.Update(leader.status, 13000);
-  EXPECT_EQ(BehindOf(lag, leader.status.peers[0]).entries(), 0u);
+  EXPECT_EQ(BehindOf(lag, peer).entries(), 0u);
+  EXPECT_FALSE(BehindOf(lag, peer).is_lower_limit());
 }
 
 TEST(ReplicationLagTest, CallsWithContentAreSnapshotsOnlyAtTheEndpointsOfTheAdapters) {
@@ -253,6 +260,7 @@ TEST(ReplicationLagTest, NewLeaderKnowsWhatTheLostOneLacks) {
   leader.status.peers[0].state = PeerState::kIdle;
   lag.Update(leader.status, 1000);
   leader.log(1) = {kGroup, /*sent_term=*/8, 1300, /*received_term=*/8, 0, 1300};
+  leader.log(1).confirmed_term = 8;
   lag.Update(leader.status, 5000);
   EXPECT_TRUE(lag.leads());
   EXPECT_EQ(BehindOf(lag, leader.status.peers[0]).entries(), 300u);
@@ -270,7 +278,7 @@ TEST(ReplicationLagTest, FormerLeaderReportsNothing) {
   EXPECT_EQ(BehindOf(lag, leader.status.peers[0]).entries(), 0u);
 }
 
-TEST(ReplicationLagTest, LogEndsWithTheLastEntryOfTheNewestTerm) {
+TEST(ReplicationLagTest, PositionsAndTheEndOfTheLogCountOnlyInTheirTerm) {
   Leader leader;
   ReplicationLag lag;
   leader.log(0).sent_index = 1500;
@@ -278,8 +286,11 @@ TEST(ReplicationLagTest, LogEndsWithTheLastEntryOfTheNewestTerm) {
   EXPECT_EQ(BehindOf(lag, leader.status.peers[1]).entries(), 500u);
   // The node leads again, after another leader has replaced the end of its log.
   leader.log(1) = {kGroup, /*sent_term=*/9, 1200, /*received_term=*/9, 0, 1200};
+  leader.log(1).confirmed_term = 9;
   lag.Update(leader.status, 1000);
-  EXPECT_EQ(BehindOf(lag, leader.status.peers[0]).entries(), 200u);
+  // The other leader can have sent it all entries.
+  EXPECT_EQ(BehindOf(lag, leader.status.peers[0]).entries(), 0u);
+  EXPECT_TRUE(BehindOf(lag, leader.status.peers[0]).unknown());
   EXPECT_EQ(BehindOf(lag, leader.status.peers[1]).entries(), 0u);
 }
 
@@ -317,8 +328,10 @@ TEST(ReplicationLagTest, GuessAboutANewVoterEndsWhenItConnects) {
   EXPECT_TRUE(BehindOf(lag, added).unknown());
   lag.Update(leader.status, 10000);
   EXPECT_FALSE(BehindOf(lag, added).unknown());
-  EXPECT_EQ(BehindOf(lag, added).entries(), 1000u);
+  EXPECT_EQ(BehindOf(lag, added).entries(), 1u);
+  EXPECT_TRUE(BehindOf(lag, added).is_lower_limit());
   leader.log(0).confirmed_index = 1000;
+  leader.log(0).confirmed_term = 7;
   lag.Update(leader.status, 11000);
   EXPECT_FALSE(BehindOf(lag, added).unknown());
   EXPECT_EQ(BehindOf(lag, added).entries(), 0u);
@@ -344,6 +357,7 @@ TEST(ReplicationLagTest, GroupsAreAddedUpAndTheWorstOneIsNamed) {
     for (GroupId group = 1; group <= 8; ++group) {
       status.busiest_groups.push_back({group, 64, 6400});
       peer.logs.push_back({group, 7, 1000, 7, 0, group == worst ? 900u : 990u});
+      peer.logs.back().confirmed_term = 7;
     }
     ReplicationLag lag;
     lag.Update(status, 0);

@@ -63,6 +63,7 @@ class ReportExchangeTest : public ::testing::Test {
     NodeReport report;
     report.set_node(2);
     report.set_admin_address(address);
+    report.mutable_application()->set_text("follower");
     AdapterApi(pair_.b.get()).ShareStatus(report.SerializeAsString());
     ASSERT_TRUE(WaitUntil([&] { return Read(pair_.a.get(), 2).admin_address() == address; }));
   }
@@ -77,7 +78,7 @@ class ReportExchangeTest : public ::testing::Test {
   }
 
   AdminPair pair_{AdminOptions()};
-  ReportExchange exchange_{pair_.a.get()};
+  ReportExchange exchange_{pair_.a.get(), [](GroupId) { return std::nullopt; }};
   StreamList list_;
 };
 
@@ -112,12 +113,13 @@ TEST_F(ReportExchangeTest, AddressOfAPeerThatIsNoHostAndPortIsIgnored) {
   EXPECT_EQ(peer.report().admin_address(), "");
 }
 
-TEST_F(ReportExchangeTest, ReportThatIsNotRenewedIsForgotten) {
+TEST_F(ReportExchangeTest, ReportThatIsNotRenewedKeepsOnlyItsAddresses) {
   Share("first:1");
   ASSERT_TRUE(PeerAt(10000).has_report());
   list_.mutable_streams(0)->set_state("idle");
-  EXPECT_TRUE(PeerAt(15000).has_report());
-  EXPECT_FALSE(PeerAt(20000).has_report());
+  EXPECT_TRUE(PeerAt(15000).report().has_application());
+  EXPECT_FALSE(PeerAt(20000).report().has_application());
+  EXPECT_EQ(PeerAt(90000).report().admin_address(), "first:1");
 }
 
 TEST_F(ReportExchangeTest, PeerReadsAddressesApplicationAndConnections) {

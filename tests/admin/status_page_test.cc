@@ -219,7 +219,7 @@ TEST_F(StatusPageTest, FiguresOfOtherNodesHaveTheirAge) {
     figure->set_value(node == 1 ? 571 : 458);
   }
   EXPECT_EQ(Count(Get("/").body, ">applied 571<"), 1);
-  EXPECT_EQ(Count(Get("/").body, ">applied 458; up to 4s old<"), 1);
+  EXPECT_EQ(Count(Get("/").body, ">applied 458; up to 2s old<"), 1);
 }
 
 TEST_F(StatusPageTest, LinksHaveOneSpellingExceptInCommandsAndJson) {
@@ -277,7 +277,7 @@ TEST_F(StatusPageTest, ProblemHasAdviceAndMarksTheTitleOfEachPage) {
     EXPECT_EQ(Count(Get(path).body, "<title>! "), 0) << path;
     list_.mutable_streams(0)->set_state("idle");
     EXPECT_EQ(Count(Get(path).body, "<title>! "), 1) << path;
-    EXPECT_EQ(Count(Get(path).body, "<div class=advice>Restart its process"), 1) << path;
+    EXPECT_EQ(Count(Get(path).body, "<span class=advice>Restart its process"), 1) << path;
     EXPECT_EQ(Count(Get(path).body, "Runbook: HawserPeerDown"), 1) << path;
   }
 }

@@ -250,6 +250,7 @@ TEST(StatusPollerTest, SnapshotOfLeaderSaysHowFarAndHowSlowTheFollowerIs) {
   peer.node = 2;
   peer.state = PeerState::kUp;
   peer.logs.push_back({5, /*sent_term=*/7, 1000, /*received_term=*/7, 0, 960});
+  peer.logs[0].confirmed_term = 7;
   peer.response_waiting_ms = 30;
   const ScriptedPoller script({status});
   EXPECT_TRUE(script.list.node().leads());

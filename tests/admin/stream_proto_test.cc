@@ -97,10 +97,11 @@ TEST(StreamProtoTest, EveryFieldOfTheNodeIsFilled) {
   status.elections.count[static_cast<int>(Evidence::kRefused)] = 1;
   status.elections.pause_us[static_cast<int>(Evidence::kRefused)] = 7000;
   status.endpoints.push_back({"kv.put", 1, 2, 3, 4, 5});
-  status.transfers.push_back({1, 2, "snapshot", 3, 4, 5, 6});
+  status.transfers.push_back({1, 2, "snapshot", 3, 4, 5, 6, 7});
   status.busiest_groups.push_back({1, 2, 3});
   status.members.push_back({1, true, "words"});
-  status.voter_sets.push_back({{1}, 2});
+  status.voter_sets.push_back({{1}});
+  status.replicas = status.transfers_unlisted = 1;
   StreamList list;
   Node& node = *list.mutable_node();
   FillNode(status, &node);
@@ -110,6 +111,8 @@ TEST(StreamProtoTest, EveryFieldOfTheNodeIsFilled) {
   node.set_leads_other_groups(true);
   node.add_leaders();
   node.set_blocked_ms(1);
+  node.set_is_starting(true);
+  node.mutable_group_summary();
   node.set_alarm("words");
   node.mutable_members(0)->set_stock(ListedMember::STOCK_LOST);
   node.set_behind_note("words");

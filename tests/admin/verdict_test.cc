@@ -42,12 +42,11 @@ class VerdictTest : public ::testing::Test {
         if (node != 2) reports_[2].add_followers()->set_node(node);
       }
     }
-    AddSet(voters, 1);
+    AddSet(voters);
   }
-  void AddSet(const Ids& voters, uint64_t groups) {
+  void AddSet(const Ids& voters) {
     VoterSet* const set = list_.mutable_node()->add_voter_sets();
     set->mutable_voters()->Add(voters.begin(), voters.end());
-    set->set_groups(groups);
   }
   Stream* Connect(uint64_t node) {
     Stream* const stream = list_.add_streams();
@@ -188,26 +187,47 @@ TEST_F(VerdictTest, RemovedNodeStopsCountingAtOnce) {
   EXPECT_TRUE(Shows("/", "<small>not a member</small>"));
 }
 
-TEST_F(VerdictTest, WorstSetOfVotersDecides) {
+TEST_F(VerdictTest, WorseSetOfAJointConfigurationDecides) {
   SetMembers({1, 2, 3, 4, 5});
-  AddSet({1, 2, 3}, 100);
-  AddSet({1, 2, 4}, 20);
-  AddSet({1, 3, 4}, 7);
-  Connect(3);
-  Connect(4);
-  Connect(5);
-  EXPECT_EQ(Judge().summary(),
-            "3 of 3 voters are healthy; the quorum tolerates 1 failure. This applies to 127 of 128 "
-            "groups.");
+  AddSet({1, 3, 4});
+  for (const uint64_t node : {3, 4, 5}) Connect(node);
+  EXPECT_EQ(Judge().summary(), "3 of 3 voters are healthy; the quorum tolerates 1 failure.");
   Lose(list_.mutable_streams(2));
-  EXPECT_EQ(Judge().summary(),
-            "2 of 3 voters are healthy; the quorum tolerates no failure. This applies to 27 of 128 "
-            "groups.");
+  EXPECT_EQ(Judge().summary(), "2 of 3 voters are healthy; the quorum tolerates no failure.");
   Lose(list_.mutable_streams(1));
-  EXPECT_EQ(Judge().summary(),
-            "1 of 3 voters is healthy, but a quorum needs 2. This applies to 7 of 128 groups.");
+  EXPECT_EQ(Judge().summary(), "1 of 3 voters is healthy, but a quorum needs 2.");
   EXPECT_EQ(Judge().voters(), 3u);
   EXPECT_EQ(Judge().working(), 1u);
+}
+
+TEST_F(VerdictTest, NodeThatHasJustStartedBlamesNobody) {
+  list_.mutable_node()->set_is_starting(true);
+  EXPECT_EQ(Judge().summary(), "There is no verdict yet: this node has just started.");
+  EXPECT_EQ(PageAt("/peer/3", list_, recorder_, {}).status, 200);
+  list_.mutable_node()->set_is_starting(false);
+  EXPECT_EQ(PageAt("/peer/3", list_, recorder_, {}).status, 404);
+}
+
+TEST_F(VerdictTest, UncertainVerdictHasNoReassurance) {
+  SetMembers({1, 2, 3});
+  Connect(3);
+  reports_.clear();
+  EXPECT_TRUE(Shows("/", "are behind.</b> </div>"));
+}
+
+TEST_F(VerdictTest, FollowerThatCatchesUpNeedsOnlyTime) {
+  SetMembers({1, 2, 3});
+  Connect(3);
+  Behind* const behind = reports_[2].mutable_followers(1)->mutable_behind();
+  behind->set_age_ms(20000);
+  EXPECT_EQ(Judge().problems(0).kind(), PROBLEM_BEHIND);
+  behind->set_advances(true);
+  EXPECT_TRUE(absl::StartsWith(Judge().problems(0).advice(), "Wait "));
+  reports_[2].mutable_followers(1)->mutable_delay()->set_cause("network");
+  EXPECT_EQ(Judge().problems(0).kind(), PROBLEM_SLOW_NETWORK);
+  behind->set_gets_snapshot(true);
+  EXPECT_TRUE(absl::StartsWith(Judge().problems(0).advice(), "Wait "));
+  EXPECT_FALSE(Judge().healthy());
 }
 
 TEST_F(VerdictTest, FastMemberWithoutVoteDoesNotMakeTheLeaderSlow) {
@@ -308,7 +328,7 @@ TEST_F(VerdictTest, StockTransportDoesNotExcuseASilentLink) {
 
 TEST_F(VerdictTest, ViewOfOneRaftDoesNotReplaceSeveralGroups) {
   SetMembers({1, 2});
-  AddSet({1}, 5);
+  list_.mutable_node()->set_replicas(6);
   SetContacts(StockContact::kLost, StockContact::kLost);
   EXPECT_EQ(Judge().members_size(), 2);
 }

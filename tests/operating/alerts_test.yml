@@ -306,3 +306,38 @@ tests:
             exp_annotations:
               summary: "b does not respond"
               runbook_url: https://example.com/hawser/runbook.md#hawsernodemissing
+  # Group 177 has no leader. Node c is cut off, and so finds no quorum and a follower that is behind.
+  - interval: 5s
+    input_series:
+      - {series: 'hawser_info{instance="a", cluster="kv", node="1"}', values: '1x22'}
+      - {series: 'hawser_groups_listed{instance="a", condition="no_leader"}', values: '1x22'}
+      - {series: 'hawser_groups_listed{instance="a", condition="no_quorum"}', values: '0x22'}
+      - {series: 'hawser_info{instance="b", cluster="kv", node="2"}', values: '1x22'}
+      - {series: 'hawser_groups_listed{instance="b", condition="no_leader"}', values: '1x22'}
+      - {series: 'hawser_groups_listed{instance="b", condition="no_quorum"}', values: '0x22'}
+      - {series: 'hawser_info{instance="c", cluster="kv", node="3"}', values: '1x22'}
+      - {series: 'hawser_groups_listed{instance="c", condition="no_leader"}', values: '0x22'}
+      - {series: 'hawser_groups_listed{instance="c", condition="no_quorum"}', values: '500x22'}
+      - {series: 'hawser_listed_group_info{instance="a", condition="no_leader", group="177", node="0"}', values: '1x22'}
+      - {series: 'hawser_thread_late_seconds{instance="b", thread="0"}', values: '0x22'}
+      - {series: 'hawser_thread_late_seconds{instance="b", thread="1"}', values: '30x22'}
+      - {series: 'hawser_replicas{instance="c"}', values: '500x22'}
+      - {series: 'hawser_behind_seconds{instance="c", peer="2"}', values: '40x22'}
+      - {series: 'hawser_stream_up{instance="c", peer="2"}', values: '1x22'}
+    alert_rule_test:
+      - {eval_time: 60s, alertname: HawserGroupWithoutQuorum, exp_alerts: []}
+      - {eval_time: 60s, alertname: HawserFollowerBehind, exp_alerts: []}
+      - eval_time: 60s
+        alertname: HawserGroupWithoutLeader
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: kv, condition: no_leader}
+            exp_annotations:
+              summary: "kv has no leader in 1 of its groups, such as group 177"
+              runbook_url: https://example.com/hawser/runbook.md#hawsergroupwithoutleader
+      - eval_time: 60s
+        alertname: HawserThreadLate
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: b, thread: 1}
+            exp_annotations:
+              summary: "Thread 1 of b has not called Deliver for 30s"
+              runbook_url: https://example.com/hawser/runbook.md#hawserthreadlate

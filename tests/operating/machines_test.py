@@ -72,7 +72,7 @@ class MachinesTest(unittest.TestCase):
         self.check_prometheus()
 
     def check_prometheus(self):
-        config = code_block(f"{DOCS}/operating.md", "job_name: hawser")
+        config = code_block(f"{DOCS}/monitoring.md", "job_name: hawser")
         path = self.machines.write("prometheus.yml", config)
         shutil.copy(f"{DOCS}/operating/alerts.yml", self.directory)
         with open(f"{self.directory}/prometheus.log", "wb") as log:

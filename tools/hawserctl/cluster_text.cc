@@ -36,7 +36,7 @@ std::string MemberText(const admin::Member& member, const NodeResponse& response
   const std::string role = admin::RoleText(member);
   if (!role.empty()) absl::StrAppend(&text, ", ", role);
   if (member.behind().entries() > 0) {
-    absl::StrAppend(&text, ", ", admin::Counted(member.behind().entries(), "entry"), " behind");
+    absl::StrAppend(&text, ", ", admin::EntriesText(member.behind()), " behind");
     if (member.behind().group() != 0) {
       absl::StrAppend(&text, " (group ", member.behind().group(), ")");
     }
@@ -140,8 +140,11 @@ admin::Cluster JudgeCluster(uint64_t first, Responses responses, absl::Time now)
   if (source == 0) {
     first = NodeWithAllPeers(first, responses);
   } else {
-    ShareMembers(source, &responses);
-    if (responses.count(first) == 0) first = source;
+    const auto has_many = [](const auto& entry) { return entry.second.list.node().replicas() > 1; };
+    // With many groups, the members are those of all nodes.
+    if (absl::c_none_of(responses, has_many)) ShareMembers(source, &responses);
+    if (responses.count(first) == 0 || !admin::KnowsMembers(responses.at(first).list.node()))
+      first = source;
   }
   const admin::StreamList& list = responses.at(first).list;
   admin::Cluster cluster = admin::ClusterOf(list, ReportsOf(first, responses), now);

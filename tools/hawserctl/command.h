@@ -66,6 +66,7 @@ int RunEvents(const ToolFlags& flags, Arguments arguments);
 int RunMetrics(const ToolFlags& flags, Arguments arguments);
 int RunHealth(const ToolFlags& flags, Arguments arguments);
 int RunCluster(const ToolFlags& flags, Arguments arguments);
+int RunGroups(const ToolFlags& flags, Arguments arguments);
 int RunCompletion(const ToolFlags& flags, Arguments arguments);
 
 // Runs the command doctor for the path to the peer that `argument` names.

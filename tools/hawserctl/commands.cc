@@ -42,6 +42,13 @@ constexpr Command kCommands[] = {
      "if two voters have no link, if a node still waits for RDMA, or if it is not known how far\n"
      "a voter is behind. Without TLS, only the servers in --address get the token.\n",
      &RunCluster},
+    {"groups", "[ID]", "lists the Raft groups with a problem, or shows one group",
+     "Asks all admin servers, as cluster does. Lists the groups without a quorum or a leader, the\n"
+     "replicas that are stuck, orphaned or catching up, and the groups of late threads. Each list\n"
+     "has the first 100 groups and the number of all. With an id, shows the members, the leader,\n"
+     "the term, and each replica's position, thread and snapshot. Exits with 1 if a group has a\n"
+     "problem, or if no node has such a group. A learner that catches up is no problem.\n",
+     &RunGroups},
     {"metrics", "", "prints all metrics in the text format of Prometheus", "", &RunMetrics},
     {"watch", "[NODE...]", "prints changes of the streams until it is interrupted",
      "Prints all streams first, then a line for each change of link, state, reason, epoch or\n"

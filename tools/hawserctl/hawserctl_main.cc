@@ -22,7 +22,7 @@
 #include "tools/hawserctl/command.h"
 
 ABSL_FLAG(std::string, address, "127.0.0.1:7101",
-          "host:port of the node's admin server; cluster, doctor NODE: a list with commas");
+          "host:port of the node's admin server; cluster, groups, doctor: a list with commas");
 ABSL_FLAG(std::string, token_file, "", "file with the token for the admin server");
 ABSL_FLAG(std::string, tls_ca_file, "", "PEM file of the CA of the server's certificate");
 ABSL_FLAG(std::string, tls_certificate_file, "", "PEM file of the certificate of hawserctl");

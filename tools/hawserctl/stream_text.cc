@@ -219,11 +219,15 @@ std::string TransfersText(const admin::StreamList& list, size_t columns) {
   std::vector<std::vector<std::string>> rows = {
       {"TRANSFER", "NODE", "STARTED BY", "AGE", "SENT", "RECEIVED"}};
   for (const admin::Transfer& transfer : list.node().transfers()) {
-    rows.push_back({transfer.name(), FittingName(admin::NameIn(list, transfer.node()), columns),
-                    transfer.call() == 0 ? "peer" : "this node", AgeText(transfer.age_ms()),
-                    admin::ProgressText(transfer), BytesText(transfer.bytes_received())});
+    const bool has_group = transfer.name() == "snapshot" && transfer.group() != 0;
+    rows.push_back(
+        {has_group ? absl::StrCat("snapshot of group ", transfer.group()) : transfer.name(),
+         FittingName(admin::NameIn(list, transfer.node()), columns),
+         transfer.call() == 0 ? "peer" : "this node", AgeText(transfer.age_ms()),
+         admin::ProgressText(transfer), BytesText(transfer.bytes_received())});
   }
-  return Table(rows);
+  const uint64_t more = list.node().transfers_unlisted();
+  return Table(rows) + (more == 0 ? "" : absl::StrCat("and ", more, " more that wait\n"));
 }
 
 // Returns a table of the paths for RDMA links, or "" if there is at most one.

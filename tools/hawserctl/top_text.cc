@@ -102,8 +102,8 @@ std::string TimeText(int64_t us) { return us == 0 ? admin::kNoValue : DurationTe
 
 std::string BehindText(const admin::Behind& behind, bool responds) {
   if (behind.entries() == 0) return behind.unknown() || !responds ? "unknown" : "0";
-  return absl::StrCat(behind.entries(), " (", BytesText(behind.bytes()), ", ",
-                      AgeText(behind.age_ms()),
+  return absl::StrCat(behind.entries(), behind.is_lower_limit() ? "+" : "", " (",
+                      BytesText(behind.bytes()), ", ", AgeText(behind.age_ms()),
                       behind.group() == 0 ? "" : absl::StrCat(", group ", behind.group()), ")");
 }
 

@@ -129,7 +129,7 @@ class Installation:
         self.copy(os.path.join(HERE, "cmake/one_protobuf.cmake"), f"{directory}/one_protobuf.cmake")
 
     def admin_protos(self) -> None:
-        for name in ("admin/admin.proto", "admin/stream.proto"):
+        for name in ("admin/admin.proto", "admin/groups.proto", "admin/stream.proto"):
             self.copy(os.path.join(SOURCES, name), f"share/hawser/{name}")
 
     def report_script(self) -> None:

@@ -340,7 +340,7 @@ TEST(ClusterTextTest, DrainOfOtherNodeHasCommandThatEndsIt) {
       "ends this.");
 }
 
-TEST(ClusterTextTest, EachPairThatHasFallenBackHasOneFinding) {
+TEST(ClusterTextTest, PairsThatHaveFallenBackForOneCauseHaveOneFinding) {
   Responses responses = ThreeNodes(0);
   const auto fall_back = [&](uint64_t node, int index, const char* text) {
     responses[node].list.mutable_streams(index)->set_fallen_back(true);
@@ -352,11 +352,9 @@ TEST(ClusterTextTest, EachPairThatHasFallenBackHasOneFinding) {
   fall_back(3, 0, "no device");
   const admin::Cluster cluster = JudgeCluster(1, responses, kNow);
   EXPECT_FALSE(cluster.healthy());
-  ASSERT_EQ(cluster.findings_size(), 3);
+  ASSERT_EQ(cluster.findings_size(), 2);
   EXPECT_EQ(cluster.findings(1),
-            "Nodes 1 and 3 use gRPC instead of RDMA; node 3 reports: no device.");
-  EXPECT_EQ(cluster.findings(2),
-            "Nodes 2 and 3 use gRPC instead of RDMA; node 3 reports: no device.");
+            "Nodes 1 and 3, 2 and 3 use gRPC instead of RDMA; node 3 reports: no device.");
 }
 
 }  // namespace

@@ -1,0 +1,68 @@
+#include "admin/diagnosis/surroundings.h"
+
+#include <tuple>
+
+#include "absl/algorithm/container.h"
+#include "absl/hash/hash.h"
+#include "admin/diagnosis/health.h"
+#include "admin/diagnosis/members.h"
+#include "admin/diagnosis/replication_lag.h"
+#include "admin/diagnosis/reports.h"
+#include "admin/diagnosis/verdict.h"
+
+namespace hawser::admin {
+namespace {
+
+void AddStream(const Stream& stream, Surroundings::Other* other) {
+  other->responds = Responds(stream);
+  other->confirms = absl::c_any_of(stream.received().kinds(), [](const MessageKind& kind) {
+    return kind.type() == "MsgAppResp";
+  });
+  const std::tuple epochs(stream.incarnation(), stream.send_epoch(), stream.receive_epoch());
+  other->epochs = absl::Hash<std::tuple<uint64_t, uint32_t, uint32_t>>()(epochs);
+}
+
+// `stream` can be nullptr.
+bool Judges(const Member& member, const Stream* stream) {
+  if (member.report().replicas() > 0) return true;
+  // The first report of a peer takes some seconds.
+  return stream != nullptr && stream->state_age_ms() < kReportDelayMs;
+}
+
+}  // namespace
+
+Surroundings::Surroundings(const StreamList& list, const Cluster& cluster)
+    : self_(list.node().node()) {
+  for (const ListedMember& member : list.node().members()) {
+    nodes_[member.node()].name = member.name();
+    uses_stock_ = uses_stock_ || member.stock() != ListedMember::STOCK_UNUSED;
+  }
+  for (const Stream& stream : list.streams()) AddStream(stream, &nodes_[stream.node()]);
+  for (const Member& member : cluster.members()) {
+    if (member.node() == self_) continue;
+    Other& other = nodes_[member.node()];
+    other.is_absent =
+        !other.responds && (member.state() == kMemberDown || member.state() == kMemberDrained);
+    other.judges = !other.is_absent && Judges(member, StreamTo(list, member.node()));
+  }
+  nodes_[self_].responds = true;
+  for (const Transfer& transfer : list.node().transfers()) {
+    if (transfer.call() == 0) continue;
+    if (transfer.name() == "snapshot") snapshots_[{transfer.node(), transfer.group()}] = transfer;
+    if (IsInstallation(transfer.name())) nodes_[transfer.node()].gets_installation = true;
+  }
+}
+
+const Surroundings::Other& Surroundings::Of(NodeId node) const {
+  const auto found = nodes_.find(node);
+  return found == nodes_.end() ? unknown_ : found->second;
+}
+
+std::string Surroundings::NameOf(NodeId node) const { return NameOrId(Of(node).name, node); }
+
+const Transfer* Surroundings::SnapshotTo(NodeId node, GroupId group) const {
+  const auto found = snapshots_.find(std::pair(node, group));
+  return found == snapshots_.end() ? nullptr : &found->second;
+}
+
+}  // namespace hawser::admin
