@@ -57,7 +57,7 @@ groups:
               unless on (instance, peer) label_replace(
                 hawser_member_info{votes="false"}, "peer", "$1", "node", "(.+)")
             ) or on (instance) hawser_members * 0
-          ) > 0 and on (instance) hawser_leads == 1
+          ) > 0 and on (instance) hawser_leads == 1 unless on (instance) hawser_replicas > 1
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -162,7 +162,7 @@ groups:
             is slower than {{ $labels.instance }}, and the queue is full
           runbook_url: https://example.com/hawser/runbook.md#hawserqueuefull
       - alert: HawserFollowerBehind
-        expr: hawser_behind_seconds > 10 and hawser_stream_up == 1
+        expr: hawser_behind_seconds > 10 and hawser_stream_up == 1 unless on (instance) hawser_replicas > 1
         for: 10s
         labels: {severity: warning}
         annotations:
@@ -172,12 +172,70 @@ groups:
             {{ first . | label "name" }}{{ else }}{{ $labels.peer }}{{ end }}
             has been behind for {{ $value | humanizeDuration }}
           runbook_url: https://example.com/hawser/runbook.md#hawserfollowerbehind
+      # Each node counts the groups of the whole cluster. One that is cut off must not decide alone.
+      - record: hawser:groups_listed:median
+        expr: >-
+          quantile by (cluster, condition) (
+            0.5, hawser_groups_listed * on (instance) group_left (cluster) hawser_info)
+      # The group that most nodes name first.
+      - record: hawser:listed_group:top
+        expr: >-
+          topk by (cluster, condition) (1, count by (cluster, condition, group) (
+            hawser_listed_group_info * on (instance) group_left (cluster) hawser_info))
+      - alert: HawserGroupWithoutQuorum
+        expr: hawser:groups_listed:median{condition="no_quorum"} > 0
+        for: 15s
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            {{ $labels.cluster }} has no quorum in {{ $value }} of its groups
+            {{- with printf "hawser:listed_group:top{cluster=%q, condition=%q}" $labels.cluster $labels.condition | query -}}
+            , such as group {{ first . | label "group" }}{{ end }}
+          runbook_url: https://example.com/hawser/runbook.md#hawsergroupwithoutquorum
+      - alert: HawserGroupWithoutLeader
+        expr: hawser:groups_listed:median{condition="no_leader"} > 0
+        for: 10s
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            {{ $labels.cluster }} has no leader in {{ $value }} of its groups
+            {{- with printf "hawser:listed_group:top{cluster=%q, condition=%q}" $labels.cluster $labels.condition | query -}}
+            , such as group {{ first . | label "group" }}{{ end }}
+          runbook_url: https://example.com/hawser/runbook.md#hawsergroupwithoutleader
+      - alert: HawserThreadLate
+        expr: hawser_thread_late_seconds > 0
+        for: 10s
+        labels: {severity: warning}
+        annotations:
+          summary: "Thread {{ $labels.thread }} of {{ $labels.instance }} has not called Deliver for {{ $value | humanizeDuration }}"
+          runbook_url: https://example.com/hawser/runbook.md#hawserthreadlate
+      - alert: HawserReplicaStuck
+        expr: hawser:groups_listed:median{condition="stuck_replica"} > 0
+        for: 10s
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.cluster }} has a stuck replica in {{ $value }} of its groups
+            {{- with printf "hawser:listed_group:top{cluster=%q, condition=%q}" $labels.cluster $labels.condition | query -}}
+            , such as group {{ first . | label "group" }}{{ end }}
+          runbook_url: https://example.com/hawser/runbook.md#hawserreplicastuck
+      - alert: HawserOrphanReplica
+        expr: hawser:groups_listed:median{condition="orphan"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.cluster }} has an orphan in {{ $value }} of its groups
+            {{- with printf "hawser:listed_group:top{cluster=%q, condition=%q}" $labels.cluster $labels.condition | query -}}
+            , such as group {{ first . | label "group" }}{{ end }}
+          runbook_url: https://example.com/hawser/runbook.md#hawserorphanreplica
       # Has the limits of hawserctl health: a response over a long distance takes some 100 ms.
       - alert: HawserFollowerSlow
         expr: >-
           max without (cause) (hawser_append_slow{cause!="packet_loss"}) == 1 and on (instance, peer) (
             hawser_append_slow{cause=~"disk|rejects_appends"} == 1
-            or hawser_append_seconds >= 1 or hawser_behind_seconds >= 10)
+            or hawser_append_seconds >= 1
+            or (hawser_behind_seconds >= 10 unless on (instance) hawser_replicas > 1))
         for: 10s
         labels: {severity: warning}
         annotations:
