@@ -146,8 +146,8 @@ std::string PositionText(const GroupView& view, const Replica& replica) {
   if (age.empty() || replica.position() >= view.last_index()) {
     return absl::StrCat(replica.position());
   }
-  return absl::StrCat(replica.position(), ", ", view.last_index() - replica.position(), " behind",
-                      age);
+  return absl::StrCat(replica.position(), " (", view.last_index() - replica.position(), " behind",
+                      age, ")");
 }
 
 std::string ThreadText(const Replica& replica) {

@@ -96,7 +96,7 @@ std::string GroupCard(const GroupView& view, const Cluster& cluster) {
   const std::string unseen = UnseenText(view);
   const bool waits = !unseen.empty() || view.replicas().empty();
   return absl::StrCat("<section class=card id=group><h2>Group ", view.group(),
-                      " <span class=quiet><a href=/groups>all lists</a></span></h2><p "
+                      " <span class=quiet>of <a href=/groups>all groups</a></span></h2><p "
                       "class=finding data-key=leader>",
                       EscapeHtml(LeaderText(view)), "</p>", ConditionsHtml(view, cluster),
                       rows.empty()

@@ -38,6 +38,7 @@ h2 { font-size: 14px; margin: 0; padding: 12px 16px; border-bottom: 1px solid va
 }
 .banner { background: var(--border); border-radius: 8px; margin-bottom: 16px; padding: 10px 16px; }
 .banner ul { margin: 0; padding-left: 18px; }
+main:has(#group) #health ul { display: none; }
 .banner li + li { margin-top: 6px; }
 .advice { color: var(--text); display: block; }
 .finding { margin: 12px 16px; overflow-wrap: anywhere; }
