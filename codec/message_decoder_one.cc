@@ -127,7 +127,7 @@ DecodeError MessageDecoder::DecodeResponse(uint32_t word, absl::string_view byte
   ++messages_;
   slot.index += static_cast<uint64_t>(int64_t{static_cast<int8_t>(fields >> 8)});
   slot.last_count = 0;
-  slot.mark = SlotMark::kAccepted;
+  slot.marks = 0;
   if (ABSL_PREDICT_FALSE(!out->is_plain_response)) {
     FillPredicted(slot, &out->message);
     out->message.type = MessageType::kAppResp;

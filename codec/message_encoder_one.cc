@@ -211,6 +211,7 @@ size_t MessageEncoder::EncodeResponse(const MessageView& message, char* out, siz
   ++messages_;
   slot.index = message.index;
   slot.last_count = 0;
+  slot.marks = 0;
   if (ABSL_PREDICT_FALSE(!counters_.CountPredicted(MessageType::kAppResp, kBytes))) {
     counters_.Count(message, /*predicted=*/true, kBytes);
   }

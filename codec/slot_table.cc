@@ -15,7 +15,7 @@ void UpdateSlot(const MessageView& message, SlotState* slot) {
     case MessageType::kApp:
       slot->index = message.index;
       slot->commit = message.commit;
-      slot->mark = SlotMark::kAccepted;
+      slot->marks = 0;
       if (!message.entries.empty()) {
         slot->index = message.entries.back().index;
         slot->entry_zeros = message.entries.back().zero_fields;
@@ -23,7 +23,7 @@ void UpdateSlot(const MessageView& message, SlotState* slot) {
       break;
     case MessageType::kAppResp:
       slot->index = message.index;
-      slot->mark = message.reject ? SlotMark::kRejected : SlotMark::kAccepted;
+      slot->marks = message.reject ? SlotState::kRejected : 0;
       break;
     case MessageType::kHeartbeat:
       slot->commit = message.commit;
@@ -31,6 +31,10 @@ void UpdateSlot(const MessageView& message, SlotState* slot) {
     case MessageType::kHeartbeatResp:
       slot->MarkHeartbeat(message.type, message.term);
       break;
+    case MessageType::kVote:
+    case MessageType::kPreVote:
+      slot->marks |= SlotState::kAsks;
+      return;
     default:
       return;
   }

@@ -14,26 +14,24 @@
 
 namespace hawser {
 
-// What a slot says about the log of its sender. Not part of the format.
-enum class SlotMark : uint8_t {
-  kAccepted,  // `index` is that of the last append, or of the last response to one.
-  kRejected,  // The last response to an append was a rejection.
-  kOutdated,  // `index` belongs to an earlier term.
-  kLeads,     // The sender has sent a heartbeat in this term, so `index` is outdated too.
-};
-
 // The state of one group (docs/reference/codec_format.md). `index` and `commit` change with every
 // message and are not adjacent, because a compiler may load two adjacent fields at once. Such a
 // load has to wait if one of them has just been stored.
 struct SlotState {
-  bool rejected() const { return mark == SlotMark::kRejected; }
-  bool has_index() const { return mark == SlotMark::kAccepted || rejected(); }
+  // The bits of `marks`, which is not part of the format. An append or its response clears them.
+  static constexpr uint8_t kRejected = 1;  // The last response to an append was a rejection.
+  static constexpr uint8_t kOutdated = 2;  // `index` belongs to an earlier term.
+  static constexpr uint8_t kLeads = 4;     // The sender has sent a heartbeat in this term.
+  static constexpr uint8_t kAsks = 8;      // It has asked for a vote, and has not responded since.
+
+  bool rejected() const { return (marks & kRejected) != 0; }
+  bool has_index() const { return (marks & kOutdated) == 0; }
   // Must be called with a heartbeat or its response, before `term` changes.
   void MarkHeartbeat(MessageType type, uint64_t message_term) {
     if (type == MessageType::kHeartbeat) {
-      mark = SlotMark::kLeads;
-    } else if (message_term != term) {
-      mark = SlotMark::kOutdated;
+      marks = kLeads | kOutdated;
+    } else {
+      marks = message_term == term ? marks & (kRejected | kOutdated | kLeads) : kOutdated;
     }
   }
 
@@ -48,7 +46,7 @@ struct SlotState {
   uint32_t last_count = 0;
   uint16_t zero_fields = 0;
   uint8_t entry_zeros = 0;
-  SlotMark mark = SlotMark::kAccepted;
+  uint8_t marks = 0;
   uint64_t commit = 0;
 };
 

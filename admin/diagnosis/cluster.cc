@@ -238,6 +238,8 @@ class ClusterBuilder {
       }
       if (absl::c_linear_search(report.disconnected(), member->node())) misses = node;
     }
+    const bool is_far = FindListed(list_.node(), member->node()) == nullptr;
+    if (is_far && member->has_report() && IsFresh(member->report())) return SetProgress(member);
     if (misses == 0) return SetAbsent(kMemberUnknown, member);
     SetProblem(PROBLEM_DOWN, absl::StrCat("is not connected to node ", NameIn(list_, misses)),
                member);

@@ -1,6 +1,7 @@
 #include "admin/diagnosis/group_history.h"
 
 #include <algorithm>
+#include <limits>
 #include <utility>
 
 #include "absl/algorithm/container.h"
@@ -17,6 +18,12 @@ constexpr int64_t kAsksAgainMsMax = 45000;
 constexpr int64_t kRoundMs = 200;
 // The other voters usually tell a removed replica of its removal before this time.
 constexpr int64_t kAloneMs = 30000;
+// A follower that gets so many snapshots in a row, and confirms none, is stuck.
+constexpr uint32_t kSnapshotsMax = 3;
+
+bool HasLackedForLong(const GroupHistory::Follower& follower, int64_t now_ms) {
+  return follower.lacks_index != 0 && now_ms - follower.lacks_ms >= GroupHistory::kPatienceMs;
+}
 
 GroupQuorum CountVoters(const GroupState& group, bool MemberFacts::*votes,
                         absl::FunctionRef<bool(const MemberFacts&)> works) {
@@ -42,14 +49,15 @@ void GroupHistory::Update(const GroupState& group, const Surroundings& around, i
   if (group.generation != generation_) *this = GroupHistory();
   generation_ = group.generation;
   now_ms_ = now_ms;
-  UpdateLeader(group, around.self());
-  UpdateRequests(group);
+  self_ = around.self();
+  UpdateLeader(group);
+  UpdateRequests(group, around);
   UpdateLeaderless(group, around);
   if (leader_ == around.self()) UpdateFollowers(group, around);
 }
 
 // The streams forget a group with each epoch, and one that sleeps does not remind them.
-void GroupHistory::UpdateLeader(const GroupState& group, NodeId self) {
+void GroupHistory::UpdateLeader(const GroupState& group) {
   if (group.term > term_) {
     term_ = group.term;
     leader_ = last_index_ = 0;
@@ -63,53 +71,62 @@ void GroupHistory::UpdateLeader(const GroupState& group, NodeId self) {
     last_index_ = std::max(last_index_, group.last_index);
   }
   // The only member sends no messages.
-  if (group.members.size() == 1 && group.members[0].node == self && group.members[0].votes) {
-    leader_ = self;
+  if (group.members.size() == 1 && group.members[0].node == self_ && group.members[0].votes) {
+    leader_ = self_;
   }
 }
 
 bool GroupHistory::AsksForVotes(const MemberFacts& member) const {
+  if (!member.asked_ms.has_value() || (member.node == self_ ? follows_ : member.has_responded)) {
+    return false;
+  }
   const int64_t patience_ms = pause_ms_ == 0
                                   ? kAsksAgainMsMax
                                   : std::clamp(3 * pause_ms_, kAsksAgainMsMin, kAsksAgainMsMax);
-  return member.asked_ms.has_value() && *member.asked_ms < patience_ms &&
+  return *member.asked_ms < patience_ms &&
          (!elected_ms_.has_value() || now_ms_ - *member.asked_ms > *elected_ms_ + kRoundMs);
 }
 
-void GroupHistory::UpdateRequests(const GroupState& group) {
-  std::optional<int64_t> asked_ms;
+void GroupHistory::UpdateRequests(const GroupState& group, const Surroundings& around) {
+  follows_ = false;
+  std::optional<int64_t> last_ms;
   for (const MemberFacts& member : group.members) {
-    if (AsksForVotes(member)) asked_ms = std::max(asked_ms, {now_ms_ - *member.asked_ms});
+    // A request for a leader that is down has not been sent.
+    if (member.node == leader_) follows_ = member.was_answered && around.Of(leader_).responds;
+    if (member.asked_ms.has_value()) last_ms = std::max(last_ms, {now_ms_ - *member.asked_ms});
   }
-  if (asked_ms.has_value() && asked_ms_.has_value() && *asked_ms - *asked_ms_ >= kRoundMs) {
-    pause_ms_ = std::max(pause_ms_, *asked_ms - *asked_ms_);
-  }
-  // The pauses of one election also tell when the requests of the next one have ended.
-  asked_ms_ = asked_ms;
+  const int64_t pause_ms = last_ms.has_value() && asked_ms_.has_value() ? *last_ms - *asked_ms_ : 0;
+  if (pause_ms >= kRoundMs && pause_ms < kAsksAgainMsMax) pause_ms_ = std::max(pause_ms_, pause_ms);
+  asked_ms_ = last_ms;
 }
 
 void GroupHistory::UpdateLeaderless(const GroupState& group, const Surroundings& around) {
-  const GroupQuorum may_follow = QuorumOf(group, [&](const MemberFacts& member) {
-    return !around.Of(member.node).is_absent && !AsksForVotes(member);
-  });
-  bool has_lost_leader = false;
-  bool asks = false;
-  for (const MemberFacts& member : group.members) {
-    if (member.node == leader_) has_lost_leader = around.Of(leader_).is_absent;
-    if (member.node == around.self()) asks = AsksForVotes(member);
-  }
-  has_lost_leader = has_lost_leader && !around.uses_stock();
-  Leaderless found = Leaderless::kNobody;
-  if (has_lost_leader || (asked_ms_.has_value() && SpareOf(may_follow) < 0)) {
-    found = Leaderless::kGroup;
-  } else if (asks && (leader_ == 0 || around.Of(leader_).responds)) {
-    found = Leaderless::kThisReplica;
-  }
+  // Returns who lacks a leader according to the requests from `from_ms` on.
+  const auto find = [&](int64_t from_ms) {
+    const auto asks = [&](const MemberFacts& member) {
+      return AsksForVotes(member) && now_ms_ - *member.asked_ms >= from_ms;
+    };
+    bool has_lost_leader = false;
+    bool asks_itself = false;
+    for (const MemberFacts& member : group.members) {
+      if (member.node == leader_) has_lost_leader = around.Of(leader_).is_absent;
+      if (member.node == self_) asks_itself = asks(member);
+    }
+    if (has_lost_leader && !around.uses_stock()) return Leaderless::kGroup;
+    if (absl::c_none_of(group.members, asks)) return Leaderless::kNobody;
+    const GroupQuorum may_follow = QuorumOf(group, [&](const MemberFacts& member) {
+      return !around.Of(member.node).is_absent && !asks(member);
+    });
+    if (SpareOf(may_follow) < 0) return Leaderless::kGroup;
+    const bool is_alone = asks_itself && (leader_ == 0 || around.Of(leader_).responds);
+    return is_alone ? Leaderless::kThisReplica : Leaderless::kNobody;
+  };
+  const Leaderless found = find(std::numeric_limits<int64_t>::min());
   if (std::exchange(leaderless_, found) != found) leaderless_ms_ = now_ms_;
   const int64_t patience_ms = found == Leaderless::kGroup ? kPatienceMs : kAloneMs;
-  // A single round of requests can have ended with the old leader, in the old term.
-  const bool goes_on = has_lost_leader || asked_ms_ >= leaderless_ms_ + patience_ms / 2;
-  is_lasting_ = goes_on && now_ms_ - leaderless_ms_ >= patience_ms;
+  // Only the leader sees that another follower has found it again, so the requests must go on.
+  is_lasting_ = found != Leaderless::kNobody && now_ms_ - leaderless_ms_ >= patience_ms &&
+                find(leaderless_ms_ + patience_ms / 2) == found;
 }
 
 const GroupHistory::Follower* GroupHistory::FindFollower(NodeId node) const {
@@ -128,21 +145,28 @@ void GroupHistory::UpdateFollowers(const GroupState& group, const Surroundings& 
         before != nullptr ? *before
                           : Follower{member.node, other.epochs, last_index_, 0, 0, now_ms_});
     UpdatePosition(member, other, &follower);
-    const Transfer* const snapshot = around.SnapshotTo(member.node, group.group);
-    if (snapshot != nullptr && snapshot->bytes_sent() > 0) follower.moved_ms = now_ms_;
-    const bool is_behind = follower.lacks_index != 0 && now_ms_ - follower.lacks_ms >= kPatienceMs;
-    const bool moves = now_ms_ - follower.moved_ms < kPatienceMs || other.gets_installation;
-    if (!other.responds) {
-      follower.progress = Progress::kUnknown;
-    } else if (snapshot != nullptr || member.awaits_snapshot) {
-      follower.progress = Progress::kCatchesUp;
-    } else if (is_behind && other.confirms) {
-      follower.progress = moves ? Progress::kCatchesUp : Progress::kStuck;
-    } else {
-      follower.progress = other.confirms ? Progress::kKeepsUp : Progress::kUnknown;
-    }
+    follower.progress =
+        ProgressOf(member, other, around.SnapshotTo(member.node, group.group), &follower);
   }
   followers_ = std::move(followers);
+}
+
+GroupHistory::Progress GroupHistory::ProgressOf(const MemberFacts& member,
+                                                const Surroundings::Other& other,
+                                                const Transfer* snapshot,
+                                                Follower* follower) const {
+  if (!other.responds) return Progress::kUnknown;
+  if (snapshot != nullptr &&
+      std::exchange(follower->snapshot_call, snapshot->call()) != snapshot->call()) {
+    ++follower->snapshots;
+  }
+  const bool may_succeed = follower->snapshots <= kSnapshotsMax;
+  const bool sends = other.gets_installation || (snapshot != nullptr && snapshot->bytes_sent() > 0);
+  if (may_succeed && sends) follower->moved_ms = now_ms_;
+  if (may_succeed && (snapshot != nullptr || member.awaits_snapshot)) return Progress::kCatchesUp;
+  if (!other.confirms) return Progress::kUnknown;
+  if (!HasLackedForLong(*follower, now_ms_)) return Progress::kKeepsUp;
+  return now_ms_ - follower->moved_ms < kPatienceMs ? Progress::kCatchesUp : Progress::kStuck;
 }
 
 void GroupHistory::UpdatePosition(const MemberFacts& member, const Surroundings::Other& other,
@@ -152,11 +176,15 @@ void GroupHistory::UpdatePosition(const MemberFacts& member, const Surroundings:
   const bool was_confirmed = std::exchange(follower->is_confirmed, is_confirmed);
   if (is_new_epoch || !other.responds) follower->moved_ms = now_ms_;
   if (is_confirmed) {
-    if (member.confirmed_index > follower->position || !was_confirmed) follower->moved_ms = now_ms_;
+    if (member.confirmed_index > follower->position || !was_confirmed) {
+      follower->moved_ms = now_ms_;
+      follower->snapshots = 0;
+    }
     follower->position = member.confirmed_index;
   } else if (is_new_epoch || was_confirmed) {
     // It can have confirmed all entries just before the stream forgot that.
     follower->position = last_index_;
+    if (!HasLackedForLong(*follower, now_ms_)) follower->lacks_index = 0;
   }
   const bool lacks = follower->position < last_index_ || (!is_confirmed && member.ignores_appends);
   // A follower that has just returned keeps what it has lacked until it has had time to respond.

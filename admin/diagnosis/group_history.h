@@ -38,6 +38,9 @@ class GroupHistory {
     uint64_t lacks_index = 0;
     int64_t lacks_ms = 0;
     int64_t moved_ms = 0;  // When it has last connected, or confirmed more.
+    // Its last snapshot, and how many it has been sent since it has last confirmed more.
+    uint64_t snapshot_call = 0;
+    uint32_t snapshots = 0;
     bool is_confirmed = false;
     Progress progress = Progress::kUnknown;
   };
@@ -51,29 +54,33 @@ class GroupHistory {
   uint64_t last_index() const { return last_index_; }
   // Returns nullptr unless this node leads.
   const Follower* FindFollower(NodeId node) const;
-  // Returns true if `member` has asked for votes lately, and no leader has appeared since.
+  // Returns true if `member` has asked for votes lately, and has not found a leader since.
   bool AsksForVotes(const MemberFacts& member) const;
   // Returns who has lacked a leader for long, and since when.
   Leaderless leaderless() const { return is_lasting_ ? leaderless_ : Leaderless::kNobody; }
   int64_t leaderless_ms() const { return leaderless_ms_; }
 
  private:
-  void UpdateLeader(const GroupState& group, NodeId self);
-  void UpdateRequests(const GroupState& group);
+  void UpdateLeader(const GroupState& group);
+  void UpdateRequests(const GroupState& group, const Surroundings& around);
   void UpdateLeaderless(const GroupState& group, const Surroundings& around);
   void UpdateFollowers(const GroupState& group, const Surroundings& around);
+  Progress ProgressOf(const MemberFacts& member, const Surroundings::Other& other,
+                      const Transfer* snapshot, Follower* follower) const;
   void UpdatePosition(const MemberFacts& member, const Surroundings::Other& other,
                       Follower* follower) const;
 
   uint32_t generation_ = 0;
   Leaderless leaderless_ = Leaderless::kNobody;
   bool is_lasting_ = false;
+  bool follows_ = false;  // True if this node has responded to the leader since it has asked it.
+  NodeId self_ = 0;
   int64_t now_ms_ = 0;
   uint64_t term_ = 0;
   NodeId leader_ = 0;
   uint64_t last_index_ = 0;
   std::optional<int64_t> elected_ms_;  // When the last new leader was seen.
-  // The last request for votes since then, and the longest pause between two of them.
+  // The last request for votes, and the longest pause between two of them.
   std::optional<int64_t> asked_ms_;
   int64_t pause_ms_ = 0;
   int64_t leaderless_ms_ = 0;

@@ -129,6 +129,9 @@ void GroupJudge::ListFollowers(GroupLists* lists) const {
     const int64_t age_ms = follower.lacks_index == 0 ? 0 : now_ms_ - follower.lacks_ms;
     Add(&lists->FindOrAdd(condition, member.node, 0), age_ms, [&] {
       const std::string snapshot = SnapshotText(member);
+      if (follower.progress == Progress::kStuck && follower.snapshots > 0) {
+        return absl::StrCat("has confirmed none of ", Counted(follower.snapshots, "snapshot"));
+      }
       if (!snapshot.empty()) return absl::StrCat("snapshot: ", snapshot);
       if (!follower.is_confirmed) return std::string("has confirmed no entry");
       const uint64_t last = std::max(history_.last_index(), follower.position);

@@ -22,11 +22,11 @@ bool AreConnected(const NodeReport& a, const NodeReport& b) {
          absl::c_linear_search(b.connected(), a.node());
 }
 
-// Each part of a split cluster takes the others for absent, and so counts their groups too.
-Reporters LargestPart(Reporters others) {
-  Reporters largest;
-  while (others.size() > largest.size()) {
-    Reporters part = {others.front()};
+// Returns the sets of nodes that reach each other, the largest first.
+std::vector<Reporters> PartsOf(Reporters others) {
+  std::vector<Reporters> parts;
+  while (!others.empty()) {
+    Reporters& part = parts.emplace_back(1, others.front());
     others.erase(others.begin());
     for (size_t i = 0; i < part.size(); ++i) {
       const auto joined = absl::c_stable_partition(
@@ -34,9 +34,25 @@ Reporters LargestPart(Reporters others) {
       part.insert(part.end(), joined, others.end());
       others.erase(joined, others.end());
     }
-    if (part.size() > largest.size()) largest = std::move(part);
   }
-  return largest;
+  absl::c_stable_sort(parts, [](const auto& a, const auto& b) { return a.size() > b.size(); });
+  return parts;
+}
+
+// Two parts that share a group take each other for absent, and would both count it.
+Reporters WithoutOverlaps(const Reporters& all) {
+  Reporters kept;
+  const auto is_kept = [&](const ListedMember& member) {
+    return absl::c_any_of(kept,
+                          [&](const NodeReport* each) { return each->node() == member.node(); });
+  };
+  const auto overlaps = [&](const NodeReport* each) {
+    return absl::c_any_of(each->members(), is_kept);
+  };
+  for (const Reporters& part : PartsOf(all)) {
+    if (absl::c_none_of(part, overlaps)) kept.insert(kept.end(), part.begin(), part.end());
+  }
+  return kept;
 }
 
 // Returns "1 of 9 groups has " or "2 of 9 groups have ".
@@ -118,6 +134,13 @@ Node WithAllMembers(const Node& own, const NodeReports& reports) {
     all[member.node()] = member;
     unread.push_back(member.node());
   }
+  // hawserctl can have asked nodes that share no group with the others.
+  for (const auto& [node, report] : reports) {
+    const bool has_groups = report.replicas() > 0 || !report.groups().lists().empty();
+    if (!IsFresh(report) || !has_groups || all.count(node) != 0) continue;
+    all[node].set_node(node);
+    unread.push_back(node);
+  }
   while (!unread.empty()) {
     const auto report = reports.find(unread.back());
     unread.pop_back();
@@ -125,6 +148,7 @@ Node WithAllMembers(const Node& own, const NodeReports& reports) {
     for (const ListedMember& member : report->second.members()) {
       const auto [entry, is_new] = all.try_emplace(member.node(), member);
       if (member.votes()) entry->second.set_votes(true);
+      if (entry->second.name().empty()) entry->second.set_name(member.name());
       if (!is_new) continue;
       entry->second.clear_stock();  // Only the reporting node has this contact.
       unread.push_back(member.node());
@@ -142,7 +166,7 @@ std::optional<GroupSummary> SumOfGroups(const Cluster& cluster) {
   }
   std::optional<GroupSummary> sum;
   GroupLists lists;
-  for (const NodeReport* const report : LargestPart(reporters)) {
+  for (const NodeReport* const report : WithoutOverlaps(reporters)) {
     if (!report->has_groups()) continue;
     if (!sum.has_value()) sum.emplace();
     const GroupSummary& more = report->groups();

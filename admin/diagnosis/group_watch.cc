@@ -28,6 +28,7 @@ void GroupWatch::UpdateThreads(const std::vector<ThreadState>& threads, int64_t 
 
 void GroupWatch::Add(const GroupStates& part, bool is_last, int64_t now_ms) {
   UpdateThreads(part.threads, now_ms);
+  if (next_ == 0) began_ms_ = now_ms;
   auto at = histories_.lower_bound(next_);
   for (const GroupState& group : part.groups) {
     while (at != histories_.end() && at->first < group.group) at = histories_.erase(at);
@@ -42,7 +43,14 @@ void GroupWatch::Add(const GroupStates& part, bool is_last, int64_t now_ms) {
   *found_.mutable_lists() = lists_.Take();
   found_.mutable_threads()->Add(threads_.begin(), threads_.end());
   summary_ = std::exchange(found_, {});
+  summary_began_ms_ = began_ms_;
   next_ = 0;
+}
+
+std::optional<GroupSummary> GroupWatch::Summary(int64_t now_ms) const {
+  std::optional<GroupSummary> summary = summary_;
+  if (summary.has_value()) summary->set_age_ms(now_ms - summary_began_ms_);
+  return summary;
 }
 
 GroupView GroupWatch::ViewOf(GroupId group, const GroupStates& part, int64_t now_ms) const {

@@ -30,7 +30,7 @@ class GroupWatch {
   void Add(const GroupStates& part, bool is_last, int64_t now_ms);
 
   // Returns the result of the last complete pass, or nothing before the first one.
-  const std::optional<GroupSummary>& summary() const { return summary_; }
+  std::optional<GroupSummary> Summary(int64_t now_ms) const;
   // Describes `group`. `part` begins with its state, if the node has a replica of it.
   GroupView ViewOf(GroupId group, const GroupStates& part, int64_t now_ms) const;
 
@@ -49,8 +49,11 @@ class GroupWatch {
   absl::btree_map<GroupId, GroupHistory> histories_;
   // The pass that is in progress.
   GroupId next_ = 0;
+  int64_t began_ms_ = 0;
   GroupSummary found_;
   GroupLists lists_;
+  // The last complete pass.
+  int64_t summary_began_ms_ = 0;
   std::optional<GroupSummary> summary_;
 };
 

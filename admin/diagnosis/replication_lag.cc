@@ -11,6 +11,7 @@ namespace hawser::admin {
 namespace {
 
 constexpr size_t kEndsMax = 128;
+constexpr uint64_t kObjectBytesMin = 4096;
 // A leader sends an append within this time to a follower that is behind and has connected.
 constexpr int64_t kFirstAppendMs = 5000;
 // A follower is catching up if it has connected, or confirmed more entries, within this time.
@@ -29,15 +30,23 @@ bool HasAppends(const PeerStatus& peer) {
 
 }  // namespace
 
-bool IsInstallation(const std::string& endpoint) {
-  return endpoint == "install" || absl::EndsWith(endpoint, ".install");
-}
-
 bool GetsSnapshot(const TransportStatus& status, NodeId peer) {
-  return std::any_of(status.transfers.begin(), status.transfers.end(), [peer](const auto& each) {
-    return each.node == peer && each.call != 0 &&
-           (each.name == "snapshot" || IsInstallation(each.name));
-  });
+  bool has_transfers = false;
+  for (const TransferStatus& each : status.transfers) {
+    if (each.node != peer) continue;
+    // The adapters for hashicorp/raft and openraft send snapshots as calls with content.
+    const bool is_snapshot =
+        each.name == "snapshot" || each.name == "install" || absl::EndsWith(each.name, ".install");
+    if (each.call != 0 && is_snapshot) return true;
+    has_transfers = true;
+  }
+  // NuRaft sends the objects of a snapshot as plain calls, in the bulk lane.
+  const int bulk = static_cast<int>(hawser::Lane::kBulk);
+  return !has_transfers &&
+         std::any_of(status.peers.begin(), status.peers.end(), [&](const auto& each) {
+           return each.node == peer &&
+                  each.queued[bulk].bytes + each.in_flight[bulk].bytes >= kObjectBytesMin;
+         });
 }
 
 void ReplicationLag::Update(const TransportStatus& status, int64_t now_ms) {

@@ -15,8 +15,6 @@
 
 namespace hawser::admin {
 
-// Returns true if the adapter for hashicorp/raft or openraft sends snapshots to this endpoint.
-bool IsInstallation(const std::string& endpoint);
 // Returns true if the node sends a snapshot to `peer`.
 bool GetsSnapshot(const TransportStatus& status, NodeId peer);
 

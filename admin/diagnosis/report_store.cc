@@ -25,6 +25,7 @@ NodeReport IdentityOf(const NodeReport& report) {
   identity.set_http_address(report.http_address());
   identity.set_uses_tls(report.uses_tls());
   identity.set_version(report.version());
+  *identity.mutable_members() = report.members();
   return identity;
 }
 
@@ -76,7 +77,8 @@ NodeReports ReportStore::Current(const Cluster& cluster, int64_t now_ms) {
       }
       received.report = IdentityOf(received.report);
     }
-    reports.emplace(node, received.report).first->second.set_age_ms(now_ms - received.time_ms);
+    reports.emplace(node, received.report)
+        .first->second.set_age_ms(std::max<int64_t>(now_ms - received.time_ms, 1));
     ++at;
   }
   return reports;
@@ -89,7 +91,7 @@ NodeReport SharedReport(uint64_t own, const NodeReports& reports) {
   const auto has_many = [](const auto& entry) { return entry.second.replicas() > 1; };
   if (absl::c_none_of(reports, has_many)) return shared;
   for (const auto& [node, report] : reports) {
-    if (node == own || report.members().empty() || !IsMissedByPeer(shared, node, reports)) continue;
+    if (node == own || report.replicas() == 0 || !IsMissedByPeer(shared, node, reports)) continue;
     NodeReport passed = WithShortLists(report, kNamedGroupsMax);
     passed.clear_leaders();
     passed.clear_followers();

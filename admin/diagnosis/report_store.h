@@ -20,8 +20,8 @@ class ReportStore {
  public:
   // Takes the report that a peer was asked for at `asked_ms`, and those that it has passed on.
   void Add(NodeReport report, int64_t asked_ms);
-  // Returns the newest report of each node. Of one that is too old, only the addresses and the
-  // version are left, and only while `cluster` has that member.
+  // Returns the newest report of each node. Of one that is too old, only the addresses, the
+  // version and the members are left, and only while `cluster` has that member.
   NodeReports Current(const Cluster& cluster, int64_t now_ms);
 
  private:

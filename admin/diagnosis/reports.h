@@ -20,6 +20,9 @@ inline constexpr int64_t kSharedMs = 1000;
 // The newest report of each node that has sent one, and that of this node.
 using NodeReports = std::map<uint64_t, NodeReport>;
 
+// Returns true if `report` is that of this node, or if hawserctl has just got it from its node.
+inline bool IsFresh(const NodeReport& report) { return report.age_ms() == 0; }
+
 // Returns what the node of `list` reports to its peers, except for its addresses.
 NodeReport ReportOf(const StreamList& list);
 

@@ -6,18 +6,21 @@
 #include "absl/hash/hash.h"
 #include "admin/diagnosis/health.h"
 #include "admin/diagnosis/members.h"
-#include "admin/diagnosis/replication_lag.h"
 #include "admin/diagnosis/reports.h"
 #include "admin/diagnosis/verdict.h"
 
 namespace hawser::admin {
 namespace {
 
+bool HasResponses(const Traffic& traffic) {
+  return absl::c_any_of(traffic.kinds(),
+                        [](const MessageKind& kind) { return kind.type() == "MsgAppResp"; });
+}
+
 void AddStream(const Stream& stream, Surroundings::Other* other) {
   other->responds = Responds(stream);
-  other->confirms = absl::c_any_of(stream.received().kinds(), [](const MessageKind& kind) {
-    return kind.type() == "MsgAppResp";
-  });
+  other->confirms = HasResponses(stream.received());
+  other->gets_installation = stream.behind().gets_snapshot();
   const std::tuple epochs(stream.incarnation(), stream.send_epoch(), stream.receive_epoch());
   other->epochs = absl::Hash<std::tuple<uint64_t, uint32_t, uint32_t>>()(epochs);
 }
@@ -37,7 +40,14 @@ Surroundings::Surroundings(const StreamList& list, const Cluster& cluster)
     nodes_[member.node()].name = member.name();
     uses_stock_ = uses_stock_ || member.stock() != ListedMember::STOCK_UNUSED;
   }
-  for (const Stream& stream : list.streams()) AddStream(stream, &nodes_[stream.node()]);
+  // All members have the same Raft, but one that is migrating can respond over its stock transport.
+  const bool all_confirm = !uses_stock_ && absl::c_any_of(list.streams(), [](const Stream& stream) {
+    return HasResponses(stream.received()) || HasResponses(stream.sent());
+  });
+  for (const Stream& stream : list.streams()) {
+    AddStream(stream, &nodes_[stream.node()]);
+    if (all_confirm) nodes_[stream.node()].confirms = true;
+  }
   for (const Member& member : cluster.members()) {
     if (member.node() == self_) continue;
     Other& other = nodes_[member.node()];
@@ -47,9 +57,9 @@ Surroundings::Surroundings(const StreamList& list, const Cluster& cluster)
   }
   nodes_[self_].responds = true;
   for (const Transfer& transfer : list.node().transfers()) {
-    if (transfer.call() == 0) continue;
-    if (transfer.name() == "snapshot") snapshots_[{transfer.node(), transfer.group()}] = transfer;
-    if (IsInstallation(transfer.name())) nodes_[transfer.node()].gets_installation = true;
+    if (transfer.call() == 0 || transfer.name() != "snapshot") continue;
+    snapshots_[{transfer.node(), transfer.group()}] = transfer;
+    nodes_[transfer.node()].gets_installation = false;
   }
 }
 

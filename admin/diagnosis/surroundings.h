@@ -22,7 +22,7 @@ class Surroundings {
     bool responds = false;   // The stream to it works.
     bool judges = true;      // The node runs, and judges its groups.
     bool confirms = false;   // Its Raft responds to appends with MsgAppResp.
-    // True if it gets a snapshot as a call, whose group is not known.
+    // True if it gets a snapshot as calls, whose group is not known.
     bool gets_installation = false;
     uint64_t epochs = 0;  // Changes whenever the stream forgets the positions in its groups.
   };

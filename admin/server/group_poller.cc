@@ -26,7 +26,9 @@ void GroupPoller::Update(const Cluster& cluster, int64_t now_ms, StreamList* lis
   int64_t parts = std::min((now_ms - std::exchange(updated_ms_, now_ms)) / kMsForPart, kPartsMax);
   while (!is_blocked && ReadPart(now_ms) && --parts > 0) absl::SleepFor(kBetweenParts);
   MutexLock lock(&mu_);
-  if (watch_.summary()) *list->mutable_node()->mutable_group_summary() = *watch_.summary();
+  if (std::optional<GroupSummary> summary = watch_.Summary(now_ms)) {
+    *list->mutable_node()->mutable_group_summary() = *std::move(summary);
+  }
 }
 
 bool GroupPoller::ReadPart(int64_t now_ms) {

@@ -172,10 +172,13 @@ groups:
             {{ first . | label "name" }}{{ else }}{{ $labels.peer }}{{ end }}
             has been behind for {{ $value | humanizeDuration }}
           runbook_url: https://example.com/hawser/runbook.md#hawserfollowerbehind
-      # Each node counts the groups of the whole cluster. One that is cut off must not decide alone.
-      - record: hawser:groups_listed:median
+      # Each node counts the groups of the whole cluster. One that is cut off must not decide alone,
+      # unless so many nodes are down that the others may not hear of its groups.
+      - record: hawser:groups_listed
         expr: >-
-          quantile by (cluster, condition) (
+          (max by (cluster, condition) (hawser_groups_listed * on (instance) group_left (cluster) hawser_info)
+            and on () count(up{job="hawser"} == 0) >= 2)
+          or quantile by (cluster, condition) (
             0.5, hawser_groups_listed * on (instance) group_left (cluster) hawser_info)
       # The group that most nodes name first.
       - record: hawser:listed_group:top
@@ -183,7 +186,7 @@ groups:
           topk by (cluster, condition) (1, count by (cluster, condition, group) (
             hawser_listed_group_info * on (instance) group_left (cluster) hawser_info))
       - alert: HawserGroupWithoutQuorum
-        expr: hawser:groups_listed:median{condition="no_quorum"} > 0
+        expr: hawser:groups_listed{condition="no_quorum"} > 0
         for: 15s
         labels: {severity: critical}
         annotations:
@@ -193,7 +196,7 @@ groups:
             , such as group {{ first . | label "group" }}{{ end }}
           runbook_url: https://example.com/hawser/runbook.md#hawsergroupwithoutquorum
       - alert: HawserGroupWithoutLeader
-        expr: hawser:groups_listed:median{condition="no_leader"} > 0
+        expr: hawser:groups_listed{condition="no_leader"} > 0
         for: 10s
         labels: {severity: critical}
         annotations:
@@ -210,7 +213,7 @@ groups:
           summary: "Thread {{ $labels.thread }} of {{ $labels.instance }} has not called Deliver for {{ $value | humanizeDuration }}"
           runbook_url: https://example.com/hawser/runbook.md#hawserthreadlate
       - alert: HawserReplicaStuck
-        expr: hawser:groups_listed:median{condition="stuck_replica"} > 0
+        expr: hawser:groups_listed{condition="stuck_replica"} > 0
         for: 10s
         labels: {severity: warning}
         annotations:
@@ -220,7 +223,7 @@ groups:
             , such as group {{ first . | label "group" }}{{ end }}
           runbook_url: https://example.com/hawser/runbook.md#hawserreplicastuck
       - alert: HawserOrphanReplica
-        expr: hawser:groups_listed:median{condition="orphan"} > 0
+        expr: hawser:groups_listed{condition="orphan"} > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -229,6 +232,16 @@ groups:
             {{- with printf "hawser:listed_group:top{cluster=%q, condition=%q}" $labels.cluster $labels.condition | query -}}
             , such as group {{ first . | label "group" }}{{ end }}
           runbook_url: https://example.com/hawser/runbook.md#hawserorphanreplica
+      - alert: HawserCatchUpSlow
+        expr: hawser:groups_listed{condition="voter_catches_up"} > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.cluster }} has a voter that is catching up in {{ $value }} of its groups
+            {{- with printf "hawser:listed_group:top{cluster=%q, condition=%q}" $labels.cluster $labels.condition | query -}}
+            , such as group {{ first . | label "group" }}{{ end }}
+          runbook_url: https://example.com/hawser/runbook.md#hawsercatchupslow
       # Has the limits of hawserctl health: a response over a long distance takes some 100 ms.
       - alert: HawserFollowerSlow
         expr: >-

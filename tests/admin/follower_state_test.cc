@@ -157,6 +157,15 @@ TEST(ReplicationLagTest, CallsWithContentAreSnapshotsOnlyAtTheEndpointsOfTheAdap
   EXPECT_FALSE(is_snapshot("uninstall"));
 }
 
+TEST(ReplicationLagTest, LargeCallsInTheBulkLaneAreASnapshot) {
+  Leader leader;
+  leader.status.peers[0].in_flight[static_cast<int>(hawser::Lane::kBulk)].bytes = 1 << 20;
+  EXPECT_TRUE(GetsSnapshot(leader.status, 2));
+  EXPECT_FALSE(GetsSnapshot(leader.status, 3));
+  leader.status.transfers.push_back({2, /*call=*/9, "backup", 0, 0, 0, 0});
+  EXPECT_FALSE(GetsSnapshot(leader.status, 2));
+}
+
 TEST(ReplicationLagTest, PeerWithoutMessagesOfRaftDoesNotFallBehindForEver) {
   Leader leader;
   leader.log(0) = leader.log(1) = {kGroup, /*sent_term=*/7, 1000, /*received_term=*/0, 0, 0};

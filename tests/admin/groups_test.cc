@@ -96,8 +96,9 @@ class GroupsTest : public ::testing::Test {
       stream->set_down_ms(now_ms_ - reached_ms_[{node, id}]);
       stream->set_state_age_ms(now_ms_);
       stream->set_send_epoch(epoch_);
-      stream->mutable_received()->add_kinds()->set_type("MsgAppResp");
+      if (id != mute_) stream->mutable_received()->add_kinds()->set_type("MsgAppResp");
     }
+    *list.mutable_node()->add_transfers() = snapshot_;
     return list;
   }
   // Does what the admin server of `node` does once a second.
@@ -106,7 +107,7 @@ class GroupsTest : public ::testing::Test {
     StreamList list = ListAt(node, states);
     machine->watch.set_surroundings(Surroundings(list, machine->list.cluster()));
     machine->watch.Add(states, /*is_last=*/true, now_ms_);
-    *list.mutable_node()->mutable_group_summary() = *machine->watch.summary();
+    *list.mutable_node()->mutable_group_summary() = *machine->watch.Summary(now_ms_);
     for (const Stream& stream : list.streams()) {
       const NodeReport& report = machines_[stream.node()].shared;
       if (Responds(stream) && report.node() != 0) machine->store.Add(report, now_ms_);
@@ -184,6 +185,8 @@ class GroupsTest : public ::testing::Test {
   std::set<NodeId> cut_off_;
   std::map<std::pair<NodeId, NodeId>, int64_t> reached_ms_;
   std::function<void(NodeId, GroupState*)> fault_;
+  NodeId mute_ = 0;    // This node has sent no MsgAppResp.
+  Transfer snapshot_;  // Each node sends it.
   uint32_t epoch_ = 0;
   int64_t now_ms_ = 0;
 };
@@ -258,6 +261,74 @@ TEST_F(GroupsTest, SingleRoundOfRequestsIsNoProblem) {
   }
 }
 
+TEST_F(GroupsTest, RequestsOfAFollowerThatHasRespondedSinceDoNotCount) {
+  Start(4, 60);
+  down_ = {2};
+  AskForVotes({1}, /*period_ms=*/12000);
+  fault_ = [asks = fault_](NodeId node, GroupState* state) {
+    asks(node, state);
+    for (MemberFacts& member : state->members) {
+      member.has_responded = node == state->leader;
+      member.was_answered = member.node == state->leader;
+    }
+    if (state->leader == 2) state->members.clear();
+  };
+  for (int i = 0; i < 60; ++i) {
+    Run(1);
+    ASSERT_EQ(CountOf(machines_[1].list.cluster().groups(), GROUP_NO_LEADER), 0u) << i;
+  }
+}
+
+TEST_F(GroupsTest, FastElectionDoesNotHideLaterSlowRequests) {
+  Start(4, 60);
+  AskForVotes({2}, /*period_ms=*/1000);
+  Run(5);
+  AskForVotes({2}, /*period_ms=*/12000);
+  Run(60);
+  EXPECT_EQ(CountOf(cluster().groups(), GROUP_ORPHAN), 1u);
+}
+
+TEST_F(GroupsTest, NodesBehindAnAbsentOneAreNamedAndHawserctlCountsTheirGroups) {
+  fault_ = [](NodeId node, GroupState* state) {
+    const NodeId first = state->group <= 5 ? 1 : 3;
+    *state = {state->group, 0, 0, 0, 0, 0, {}, {}, 0};
+    for (NodeId voter = first; node - first < 3 && voter < first + 3; ++voter) {
+      state->members.push_back({voter, true, false, false, false, 0, 0, {}});
+    }
+  };
+  Start(5, 10);
+  down_ = {3, 4};
+  Run(30);
+  EXPECT_TRUE(absl::EndsWith(cluster().summary(), "This omits what only nodes 4, 5 can see."));
+  NodeReports all;
+  for (const Member& member : cluster().members()) all[member.node()] = member.report();
+  for (const NodeId node : {1, 2, 5}) all[node] = ReportOf(machines_[node].list);
+  EXPECT_TRUE(absl::StartsWith(ClusterOf(machines_[1].list, all, absl::UnixEpoch()).summary(),
+                               "5 of 10 groups have no quorum."));
+}
+
+TEST_F(GroupsTest, FollowerWhoseSnapshotsKeepFailingIsStuck) {
+  Start(4, 60);
+  Write({7}, {2}, [](MemberFacts*) {});
+  snapshot_.set_name("snapshot");
+  snapshot_.set_node(2);
+  snapshot_.set_group(7);
+  snapshot_.set_bytes_sent(1000);
+  for (uint64_t call = 1; call <= 5; ++call) {
+    snapshot_.set_call(call);
+    Run(15);
+    EXPECT_EQ(ViewOf(7).replicas(1).state(), call <= 3 ? "catching up" : "stuck");
+  }
+}
+
+TEST_F(GroupsTest, NodeThatHasNeverConfirmedAnAppendIsStuck) {
+  mute_ = 2;
+  Write({7}, {2}, [](MemberFacts* member) { member->confirmed_term = 0; });
+  Start(4, 60);
+  Run(9);
+  EXPECT_EQ(Findings().at(1), "Node 2 has a stuck replica in 1 group: 7.");
+}
+
 TEST_F(GroupsTest, ReplicaThatAloneAsksForVotesIsAnOrphan) {
   Start(4, 60);
   AskForVotes({2}, /*period_ms=*/1000);
@@ -279,6 +350,7 @@ TEST_F(GroupsTest, EmptyReplicaThatHearsNobodyIsAnOrphan) {
 
 TEST_F(GroupsTest, GroupsThatSleepThroughANewEpochKeepTheirLeadersAndHaveNoProblem) {
   Start(4, 60);
+  // The confirmation of the last entry is lost with the epoch.
   Write({7}, {1}, [](MemberFacts*) {});
   Run(1);
   ++epoch_;
@@ -286,8 +358,10 @@ TEST_F(GroupsTest, GroupsThatSleepThroughANewEpochKeepTheirLeadersAndHaveNoProbl
     state->term = state->leader = state->leader_term = state->last_index = 0;
     for (MemberFacts& member : state->members) member.confirmed_term = member.confirmed_index = 0;
   };
-  Run(60);
-  EXPECT_EQ(Findings(), healthy_);
+  for (int i = 0; i < 60; ++i) {
+    Run(1);
+    ASSERT_EQ(Findings(), healthy_) << i;
+  }
   EXPECT_EQ(cluster().groups().leads(), 60u);
 }
 

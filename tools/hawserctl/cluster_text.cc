@@ -26,6 +26,17 @@ bool AwaitsRdma(const admin::StreamList& list) {
   });
 }
 
+// Returns true if the node of `list` has many groups, and has not judged all of them since a member
+// has connected.
+bool AwaitsGroups(const admin::StreamList& list) {
+  const admin::Node& node = list.node();
+  if (node.replicas() <= 1) return false;
+  return !node.has_group_summary() ||
+         absl::c_any_of(list.streams(), [&](const admin::Stream& stream) {
+           return !stream.not_member() && stream.state_age_ms() <= node.group_summary().age_ms();
+         });
+}
+
 std::string MemberText(const admin::Member& member, const NodeResponse& response) {
   const bool found = !response.address.empty();
   std::string text =
@@ -50,6 +61,7 @@ std::string MemberText(const admin::Member& member, const NodeResponse& response
   if (!slow.empty()) absl::StrAppend(&text, " (", slow, ")");
   if (admin::HasEmulatedRdma(response.list)) text += ", with emulated RDMA";
   if (AwaitsRdma(response.list)) text += ", waiting for RDMA";
+  if (AwaitsGroups(response.list)) text += ", still looking at its groups";
   if (!member.report().version().empty()) {
     absl::StrAppend(&text, ", version ", member.report().version());
   }
@@ -157,7 +169,7 @@ bool IsComplete(const admin::Cluster& cluster, const Responses& responses) {
   for (const admin::Member& member : cluster.members()) {
     const auto response = responses.find(member.node());
     if (response == responses.end()) continue;
-    if (AwaitsRdma(response->second.list)) return false;
+    if (AwaitsRdma(response->second.list) || AwaitsGroups(response->second.list)) return false;
     if (member.non_voter()) continue;
     for (const admin::ListedMember& other : response->second.list.node().members()) {
       if (other.votes() && other.stock() != admin::ListedMember::STOCK_UNUSED) return false;

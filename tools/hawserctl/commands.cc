@@ -39,8 +39,8 @@ constexpr Command kCommands[] = {
     {"cluster", "", "says which nodes are down, behind or slow; exits with 1 on a problem",
      "Works at any member. Asks the servers in --address, which can be a list with commas, and\n"
      "then those of the other members. With --strict, also exits with 1 if there is no verdict,\n"
-     "if two voters have no link, if a node still waits for RDMA, or if it is not known how far\n"
-     "a voter is behind. Without TLS, only the servers in --address get the token.\n",
+     "if two voters have no link, if a node still waits for RDMA or looks at its groups, or if\n"
+     "a voter's lag is unknown. Without TLS, only the servers in --address get the token.\n",
      &RunCluster},
     {"groups", "[ID]", "lists the Raft groups with a problem, or shows one group",
      "Asks all admin servers, as cluster does. Lists the groups without a quorum or a leader, the\n"

@@ -25,6 +25,10 @@ struct MemberFacts {
   uint64_t confirmed_term = 0;
   uint64_t confirmed_index = 0;
   std::optional<int64_t> asked_ms;  // How long ago it has last asked for votes.
+  // True if it has responded to this node since it has last asked this node for a vote.
+  bool has_responded = false;
+  // True if this node has responded to it since this node has last asked it for a vote.
+  bool was_answered = false;
 };
 
 struct GroupState {

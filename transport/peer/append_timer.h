@@ -122,7 +122,7 @@ class ResponseTimer {
 
   // Returns true if `last`, which can be null, is the state after a response to `append`.
   static bool Confirms(const SlotState* last, const Append& append) {
-    return last != nullptr && last->term == append.term && last->mark == SlotMark::kAccepted &&
+    return last != nullptr && last->term == append.term && last->has_index() && !last->rejected() &&
            last->index >= append.index;
   }
 

@@ -13,6 +13,8 @@ namespace {
 constexpr int64_t kLeftNs = 6000 * kMs;
 // Some leaders send nothing while they wait for a response, but not for so long.
 constexpr int64_t kLeftWithoutResponseNs = 60000 * kMs;
+// The adapter for openraft rejects appends with the index 0, and with an error code as the hint.
+constexpr uint64_t kErrorCodeMax = 4;
 
 uint64_t MessagesOfType(const CodecCounters& counters, MessageType type) {
   const CodecCounters::Kind& kind = counters.kinds[static_cast<int>(type)];
@@ -238,8 +240,8 @@ uint64_t FollowerLogs::ConfirmedIndex(GroupId group) const {
 
 uint64_t FollowerLogs::ConfirmedTerm(GroupId group) const {
   const SlotState* const response = LastResponse(group);
-  const bool has_index = response != nullptr && response->has_index();
-  return has_index && (response->index != 0 || response->rejected()) ? response->term : 0;
+  if (response == nullptr || !response->has_index()) return 0;
+  return response->index != 0 || LastConfirmed(group) > kErrorCodeMax ? response->term : 0;
 }
 
 bool FollowerLogs::IgnoresAppends(GroupId group) const {
@@ -307,11 +309,14 @@ void FollowerLogs::DescribeGroup(GroupState* group, MemberFacts* member) const {
     if (slot == nullptr || slot->term == 0) continue;
     const NodeId sender = IsSent(table) ? turn_->options().node_id : peer_;
     group->term = std::max(group->term, slot->term);
-    if (slot->mark == SlotMark::kLeads) {
+    if ((slot->marks & SlotState::kLeads) != 0) {
       group->SeeLeader(sender, slot->term, /*index=*/0);
     } else if (LaneOfTable(table) == Lane::kAppend && slot->has_index()) {
       group->SeeLeader(sender, slot->term, slot->index);
     }
+    const bool has_responded = (slot->marks & SlotState::kAsks) == 0;
+    if (table == kReceivedUrgent) member->has_responded = has_responded;
+    if (table == kSentUrgent) member->was_answered = has_responded;
     if (table == kSentAppends) member->ignores_appends = IgnoresAppends(group->group);
   }
   member->confirmed_term = ConfirmedTerm(group->group);

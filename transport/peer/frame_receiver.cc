@@ -128,6 +128,11 @@ ABSL_ATTRIBUTE_NOINLINE void FrameReceiver::NoteMessage(const DecodedMessage& de
   }
 }
 
+ABSL_ATTRIBUTE_NOINLINE void FrameReceiver::NoteVoteRequest(GroupId group) {
+  bundled_[static_cast<int>(Lane::kUrgent)].OnVoteRequest(group);
+  turn_->members().OnVoteRequest(group, node_, turn_->now_ns());
+}
+
 bool FrameReceiver::BeginRun() {
   const auto allows = [this](const AppendFlow& flow) {
     return flow.MayBeginRun(decoded_.group, decoded_.message);
@@ -149,9 +154,7 @@ ABSL_ATTRIBUTE_ALWAYS_INLINE inline CloseReason FrameReceiver::Deliver(DecodedMe
                                                                        Lane lane,
                                                                        ReceiveBuffer* buffer) {
   if (ABSL_PREDICT_FALSE(IsSpecial(decoded->message))) return DeliverSpecial(decoded, lane, buffer);
-  if (ABSL_PREDICT_FALSE(AsksForVote(decoded->message.type))) {
-    turn_->members().OnVoteRequest(decoded->group, node_, turn_->now_ns());
-  }
+  if (ABSL_PREDICT_FALSE(AsksForVote(decoded->message.type))) NoteVoteRequest(decoded->group);
   const uint64_t bytes = PayloadBytes(decoded->message);
   return DeliverPlain(*decoded, lane, {1, bytes},
                       NeedsLease(decoded->message, bytes) ? buffer : nullptr);

@@ -120,6 +120,7 @@ class FrameReceiver {
   bool BeginRun();
   // Shows a message that is about to be delivered to the flow rules and the BundledLogs.
   void NoteMessage(const DecodedMessage& decoded, Lane lane);
+  void NoteVoteRequest(GroupId group);
   // Shows the commit indexes of `records` to the flow rules, for the merging of later runs.
   void NoteCommits(absl::Span<const BundledHead> records);
 

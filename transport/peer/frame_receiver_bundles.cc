@@ -36,9 +36,7 @@ FrameReceiver::DeliverBundle(const MessageView& bundle, Lane lane, ReceiveBuffer
     bundled.Begin(codec.slots(), [&](GroupId group) { return codec.ConfirmedIndex(group); });
   }
   for (const BundledHead& head : records) {
-    if (bundled.OnRecord(head) == nullptr && AsksForVote(head.type)) {
-      turn_->members().OnVoteRequest(head.group, node_, turn_->now_ns());
-    }
+    if (bundled.OnRecord(head) == nullptr && AsksForVote(head.type)) NoteVoteRequest(head.group);
   }
   if (flow_rules_ && merge_runs_) NoteCommits(records);
   // The urgent lane keeps its credit at the limit of the leases, so its bundles could exceed that.

@@ -13,6 +13,11 @@ const SlotState* BundledLogs::OnMessage(GroupId group, const MessageView& messag
   return slot;
 }
 
+ABSL_ATTRIBUTE_NOINLINE void BundledLogs::OnVoteRequest(GroupId group) {
+  SlotState* const slot = index_.Lookup(group).state;
+  if (slot != nullptr) slot->marks |= SlotState::kAsks;
+}
+
 uint64_t BundledLogs::ConfirmedIndex(GroupId group) const {
   const SlotState* const slot = StateOf(group);
   if (slot == nullptr || !slot->has_index()) return 0;

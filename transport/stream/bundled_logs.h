@@ -55,7 +55,7 @@ class BundledLogs {
     if (has_index) {
       slot->index = head.index + head.entries;
       slot->last_count = head.entries;
-      slot->mark = SlotMark::kAccepted;
+      slot->marks = 0;
     } else {
       slot->MarkHeartbeat(head.type, head.term);
     }
@@ -66,6 +66,8 @@ class BundledLogs {
   const SlotState* OnMessage(GroupId group, const MessageView& message);
   // Takes the codec's slot after a single message, if that is not at hand. REQUIRES: active().
   SlotState* Copy(const SlotState& codec) { return &(*FindOrAdd(codec.group) = codec); }
+  // Takes a request for a vote.
+  void OnVoteRequest(GroupId group);
   // Takes the place of Copy if the codec has no slot for the group.
   void NoteMissingGroup() { slots_.NoteMissingGroup(); }
 

@@ -340,6 +340,24 @@ TEST(ClusterTextTest, DrainOfOtherNodeHasCommandThatEndsIt) {
       "ends this.");
 }
 
+TEST(ClusterTextTest, ListsFromBeforeTheReturnOfANodeAreNotComplete) {
+  Responses responses = ThreeNodes(0);
+  for (auto& [node, response] : responses) {
+    SetVoters(node, {1, 2, 3}, &responses);
+    admin::Node* const own = response.list.mutable_node();
+    own->clear_voter_sets();
+    own->set_replicas(9);
+    own->set_leads(true);
+    own->mutable_group_summary()->set_age_ms(4000);
+    own->mutable_group_summary()->mutable_weakest()->set_voters(3);
+    own->mutable_group_summary()->mutable_weakest()->set_working(3);
+    for (admin::Stream& stream : *response.list.mutable_streams()) stream.set_state_age_ms(5000);
+  }
+  EXPECT_TRUE(IsComplete(JudgeCluster(1, responses, kNow), responses));
+  responses[2].list.mutable_streams(1)->set_state_age_ms(3000);
+  EXPECT_FALSE(IsComplete(JudgeCluster(1, responses, kNow), responses));
+}
+
 TEST(ClusterTextTest, PairsThatHaveFallenBackForOneCauseHaveOneFinding) {
   Responses responses = ThreeNodes(0);
   const auto fall_back = [&](uint64_t node, int index, const char* text) {

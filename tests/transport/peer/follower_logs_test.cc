@@ -94,6 +94,14 @@ TEST_F(FollowerLogsTest, GroupsShowTheirLeaderPositionsAndRequestsForVotes) {
   EXPECT_FALSE(state.members[1].ignores_appends);
   EXPECT_TRUE(state.members[2].ignores_appends);
 
+  // Node 2 has asked for votes before it has responded to the append, and does so again.
+  EXPECT_TRUE(state.members[1].has_responded);
+  EXPECT_TRUE(describe(followers_[2]).members[0].was_answered);
+  followers_[2]->Send(1, 5, TestMessage(MessageType::kPreVote));
+  cluster_.RunFor(50);
+  EXPECT_FALSE(describe(leader_).members[1].has_responded);
+  EXPECT_FALSE(describe(followers_[2]).members[0].was_answered);
+
   // The response to a heartbeat of a later term does not renew the position.
   MessageView response = TestMessage(MessageType::kHeartbeatResp);
   response.term = state.term + 2;
