@@ -63,7 +63,7 @@ class ReportExchangeTest : public ::testing::Test {
     NodeReport report;
     report.set_node(2);
     report.set_admin_address(address);
-    report.mutable_application()->set_text("follower");
+    report.set_replicas(1);
     AdapterApi(pair_.b.get()).ShareStatus(report.SerializeAsString());
     ASSERT_TRUE(WaitUntil([&] { return Read(pair_.a.get(), 2).admin_address() == address; }));
   }
@@ -117,8 +117,8 @@ TEST_F(ReportExchangeTest, ReportThatIsNotRenewedKeepsOnlyItsAddresses) {
   Share("first:1");
   ASSERT_TRUE(PeerAt(10000).has_report());
   list_.mutable_streams(0)->set_state("idle");
-  EXPECT_TRUE(PeerAt(15000).report().has_application());
-  EXPECT_FALSE(PeerAt(20000).report().has_application());
+  EXPECT_EQ(PeerAt(15000).report().replicas(), 1u);
+  EXPECT_EQ(PeerAt(20000).report().replicas(), 0u);
   EXPECT_EQ(PeerAt(90000).report().admin_address(), "first:1");
 }
 
