@@ -187,6 +187,9 @@ Verdict GroupVerdictOf(const Cluster& cluster) {
   const GroupQuorum& weakest = cluster.groups().weakest();
   std::string text = StoppedText(cluster.groups());
   if (text.empty()) text = WorkingText(cluster);
+  if (const uint64_t late = CountOf(cluster.groups(), GROUP_LATE_THREAD); late > 0) {
+    absl::StrAppend(&text, " Late threads hold up ", Counted(late, "replica"), ".");
+  }
   return {weakest.voters(), weakest.working(), weakest.voters() / 2 + 1, /*split=*/false,
           text + MissingText(cluster)};
 }

@@ -115,6 +115,10 @@ std::string MoreText(const GroupList& list, int shown) {
 }
 
 std::string LeaderText(const GroupView& view) {
+  if (view.replicas().empty() && view.seen_by_size() == 1) {
+    return absl::StrCat("Node ", view.seen_by(0),
+                        " has no replica of this group, and no other node has responded yet.");
+  }
   if (view.replicas().empty()) return "No node that has responded has a replica of this group.";
   if (view.term() == 0 && view.leader() == 0) return "No message has shown a leader or a term.";
   std::string text = view.leader() == 0

@@ -88,10 +88,9 @@ std::string StateBadge(const Member& member) {
 }
 
 std::string MemberRow(const Member& member, const StreamList& list) {
-  const std::string problem =
-      member.problem().empty()
-          ? ""
-          : absl::StrCat("<small class=bad>", TextHtml(member.problem()), "</small>");
+  std::string problem = TextHtml(member.problem());
+  if (HasLateThread(list.cluster(), member.node())) problem = "has a late thread";
+  if (!problem.empty()) problem = absl::StrCat("<small class=bad>", problem, "</small>");
   return absl::StrCat(
       "<tr data-key=", member.node(), ">", NodeCell(member, list),
       "<td class=text data-label=State><div>", StateBadge(member), problem, "</div></td>",

@@ -165,7 +165,20 @@ void AddFindings(StreamList* list) {
              figures { name: "commit" value: 121 }
            }
            leads: true
-           behind_note: "a note")pb",
+           behind_note: "a note"
+           replicas: 1
+           group_summary {
+             groups: 130
+             leads: 131
+             weakest { group: 7 voters: 3 working: 2 }
+             lists {
+               condition: GROUP_STUCK_REPLICA
+               node: 2
+               count: 132
+               groups { group: 7 age_ms: 13300 detail: "134 entries behind" }
+             }
+             threads { thread: 1 groups: 135 late_ms: 13600 }
+           })pb",
       list->mutable_node()));
   ASSERT_TRUE(google::protobuf::TextFormat::MergeFromString(
       R"pb(behind { entries: 122 bytes: 123000 age_ms: 1240 group: 129 }

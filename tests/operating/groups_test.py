@@ -54,9 +54,9 @@ class GroupsTest(unittest.TestCase):
 
     def check_widths(self, name):
         for width in (390, 700, 900, 1280):
-            self.browser.send("/goog/cdp/execute", {
-                "cmd": "Emulation.setDeviceMetricsOverride",
-                "params": {"width": width, "height": 1100, "deviceScaleFactor": 1, "mobile": False}})
+            screen = {"width": width, "height": 1100, "deviceScaleFactor": 1, "mobile": False}
+            self.browser.send("/goog/cdp/execute",
+                              {"cmd": "Emulation.setDeviceMetricsOverride", "params": screen})
             self.assertEqual(self.browser.run(OVERFLOWS), 0, f"{name} at {width} pixels")
             if SCREENSHOTS:
                 self.browser.screenshot(f"{name}_{width}")
@@ -107,6 +107,8 @@ class GroupsTest(unittest.TestCase):
         self.cause("hang 3 1")
         self.await_text("#health", "Thread 1 of node 3 has not called Deliver", "has 375 groups",
                         "Node 3 has a stuck replica in 250 groups", "Begin with that node's late")
+        self.assertIn("Late threads hold up 375 replicas.", self.browser.text("#health"))
+        self.assertIn("has a late thread", self.browser.text("#cluster"))
         self.assertNotIn("disk", self.browser.text("main"))
         self.cause("heal")
         self.await_text("#health", HEALTHY, "This node is healthy.")
@@ -114,7 +116,8 @@ class GroupsTest(unittest.TestCase):
     def test_member_with_another_version_leaves_the_counts_right(self):
         self.cause("old 2")
         self.await_text("#health", f"{HEALTHY} This omits what only node 2 can see.")
-        self.assertRegex(self.browser.text("#cluster"), r"(?s)Node 2\s+version 0.3.9.*Node 3\s+version")
+        self.assertRegex(self.browser.text("#cluster"),
+                         r"(?s)Node 2\s+version 0.3.9.*Node 3\s+version")
         self.cause("leaderless 177")
         self.await_text("#health", "1 of 1000 groups has no leader: group 177.")
 

@@ -49,7 +49,8 @@ class LagTest(unittest.TestCase):
         index = applied(cluster, follower)
         cluster.end(follower, signal.SIGKILL)
         cluster.put_next(2500)
-        wait_until("a lag of 10 s", lambda: int(look(cluster, leader, follower)[0]["age_ms"]) > 10000)
+        wait_until("a lag of 10 s",
+                   lambda: int(look(cluster, leader, follower)[0]["age_ms"]) > 10000)
         cluster.start(follower)
         process = cluster.processes[follower]
 
