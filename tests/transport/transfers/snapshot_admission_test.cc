@@ -96,6 +96,22 @@ TEST_F(SnapshotAdmissionTest, WaitForARateLimitIsNoFailureAndASmallSnapshotGoesF
   InstallAll(/*ms=*/100, /*within_ms=*/30000);
 }
 
+TEST_F(SnapshotAdmissionTest, SmallSnapshotsThatNeverEndLeaveAPartOfTheRateToALargeOne) {
+  Open(/*senders=*/1, /*bytes_per_s=*/1 << 20);
+  const std::string small = TestContent(600 << 10);
+  const std::string content = TestContent(2 << 20);
+  for (int i = 0; i < 2; ++i) Send(2, ReadMemory(small, {}));
+  const GroupId large = Send(2, ReadMemory(content, {}));
+  for (int ms = 0; ms < 20000 && !HasArrived(large); ms += 10) {
+    cluster_.RunFor(10);
+    if (arrived_.empty() || HasArrived(large)) continue;
+    InstallOne();
+    Send(2, ReadMemory(small, {}));
+  }
+  EXPECT_TRUE(HasArrived(large));
+  InstallAll(/*ms=*/100, /*within_ms=*/30000);
+}
+
 TEST_F(SnapshotAdmissionTest, WaitingSnapshotsFailWhenTheirReceiverHasGone) {
   Open(/*senders=*/1);
   timeouts_ = {absl::Seconds(2), absl::Seconds(2)};
