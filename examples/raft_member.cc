@@ -74,7 +74,8 @@ void RunMember(uint64_t id, const Addresses& addresses) {
   const auto admin = hawser::admin::AdminServer::Start(network.transport(), AdminOptionsOf(id));
   Check(admin.status());
   network.SetMembers(node.conf_state(), /*index=*/0);
-  for (Clock::time_point tick = Clock::now(); running;) {
+  Clock::time_point tick = Clock::now();
+  while (running) {
     network.Deliver(tick - Clock::now());  // Waits for messages, and calls the functions above.
     tick = TickIfDue(node, id, tick);
     toy::Ready ready = node.TakeReady();
