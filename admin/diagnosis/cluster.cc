@@ -297,8 +297,9 @@ class ClusterBuilder {
 
 Cluster ClusterOf(const StreamList& list, const NodeReports& reports, absl::Time now) {
   const Node& own = list.node();
-  if (!KnowsMembers(own))
+  if (!KnowsMembers(own)) {
     return ClusterBuilder(list, WithPeersAsMembers(list), reports, now).Build();
+  }
   const bool has_many = absl::c_any_of(reports, [&](const auto& entry) {
     return entry.second.replicas() > 1 && FindListed(own, entry.first) != nullptr;
   });

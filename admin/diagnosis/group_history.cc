@@ -76,14 +76,16 @@ void GroupHistory::UpdateLeader(const GroupState& group) {
   }
 }
 
-bool GroupHistory::AsksForVotes(const MemberFacts& member) const {
+bool GroupHistory::HasAskedLately(const MemberFacts& member) const {
   if (!member.asked_ms.has_value() || (member.node == self_ ? follows_ : member.has_responded)) {
     return false;
   }
-  const int64_t patience_ms = pause_ms_ == 0
-                                  ? kAsksAgainMsMax
-                                  : std::clamp(3 * pause_ms_, kAsksAgainMsMin, kAsksAgainMsMax);
-  return *member.asked_ms < patience_ms &&
+  if (pause_ms_ == 0) return *member.asked_ms < kAsksAgainMsMax;
+  return *member.asked_ms < std::clamp(3 * pause_ms_, kAsksAgainMsMin, kAsksAgainMsMax);
+}
+
+bool GroupHistory::AsksForVotes(const MemberFacts& member) const {
+  return HasAskedLately(member) &&
          (!elected_ms_.has_value() || now_ms_ - *member.asked_ms > *elected_ms_ + kRoundMs);
 }
 
@@ -97,6 +99,7 @@ void GroupHistory::UpdateRequests(const GroupState& group, const Surroundings& a
   }
   const int64_t pause_ms = last_ms.has_value() && asked_ms_.has_value() ? *last_ms - *asked_ms_ : 0;
   if (pause_ms >= kRoundMs && pause_ms < kAsksAgainMsMax) pause_ms_ = std::max(pause_ms_, pause_ms);
+  if (!asked_ms_.has_value() || pause_ms >= kAloneMs) unrest_ms_ = last_ms.value_or(now_ms_);
   asked_ms_ = last_ms;
 }
 
@@ -117,7 +120,13 @@ void GroupHistory::UpdateLeaderless(const GroupState& group, const Surroundings&
     const GroupQuorum may_follow = QuorumOf(group, [&](const MemberFacts& member) {
       return !around.Of(member.node).is_absent && !asks(member);
     });
-    if (SpareOf(may_follow) < 0) return Leaderless::kGroup;
+    // A successor of this node would have shown its term.
+    const auto responds = [&](const MemberFacts& member) {
+      return around.Of(member.node).responds;
+    };
+    const bool has_stepped_down = asks_itself && leader_ == self_ && !around.uses_stock() &&
+                                  absl::c_all_of(group.members, responds);
+    if (has_stepped_down || SpareOf(may_follow) < 0) return Leaderless::kGroup;
     const bool is_alone = asks_itself && (leader_ == 0 || around.Of(leader_).responds);
     return is_alone ? Leaderless::kThisReplica : Leaderless::kNobody;
   };
@@ -142,8 +151,9 @@ void GroupHistory::UpdateFollowers(const GroupState& group, const Surroundings& 
     const Surroundings::Other& other = around.Of(member.node);
     const Follower* const before = FindFollower(member.node);
     Follower& follower = followers.emplace_back(
-        before != nullptr ? *before
-                          : Follower{member.node, other.epochs, last_index_, 0, 0, now_ms_});
+        before != nullptr
+            ? *before
+            : Follower{member.node, other.incarnation, other.epochs, last_index_, 0, 0, now_ms_});
     UpdatePosition(member, other, &follower);
     follower.progress =
         ProgressOf(member, other, around.SnapshotTo(member.node, group.group), &follower);
@@ -156,6 +166,10 @@ GroupHistory::Progress GroupHistory::ProgressOf(const MemberFacts& member,
                                                 const Transfer* snapshot,
                                                 Follower* follower) const {
   if (!other.responds) return Progress::kUnknown;
+  // Each election that such a follower causes restarts the other timers.
+  follower->keeps_asking =
+      HasAskedLately(member) && now_ms_ - *member.asked_ms - unrest_ms_ >= kAloneMs;
+  if (follower->keeps_asking) return Progress::kStuck;
   if (snapshot != nullptr &&
       std::exchange(follower->snapshot_call, snapshot->call()) != snapshot->call()) {
     ++follower->snapshots;
@@ -169,28 +183,42 @@ GroupHistory::Progress GroupHistory::ProgressOf(const MemberFacts& member,
   return now_ms_ - follower->moved_ms < kPatienceMs ? Progress::kCatchesUp : Progress::kStuck;
 }
 
+void GroupHistory::BeginEpoch(const Surroundings::Other& other, Follower* follower) const {
+  const bool has_restarted =
+      std::exchange(follower->incarnation, other.incarnation) != other.incarnation;
+  if (has_restarted) follower->snapshots = 0;
+  // A change of the link repairs no replica.
+  if (follower->progress == Progress::kStuck && !has_restarted) return;
+  if (has_restarted || follower->progress == Progress::kUnknown) {
+    follower->has_returned = follower->has_returned || follower->position < last_index_;
+  }
+  // It can have confirmed all entries just before the stream forgot that.
+  follower->position = last_index_;
+  follower->moved_ms = now_ms_;
+  if (!HasLackedForLong(*follower, now_ms_)) follower->lacks_index = 0;
+}
+
 void GroupHistory::UpdatePosition(const MemberFacts& member, const Surroundings::Other& other,
                                   Follower* follower) const {
   const bool is_confirmed = member.confirmed_term == term_ && term_ != 0;
   const bool is_new_epoch = std::exchange(follower->epochs, other.epochs) != other.epochs;
   const bool was_confirmed = std::exchange(follower->is_confirmed, is_confirmed);
-  if (is_new_epoch || !other.responds) follower->moved_ms = now_ms_;
+  if (is_new_epoch || (was_confirmed && !is_confirmed)) BeginEpoch(other, follower);
+  if (!other.responds) follower->moved_ms = now_ms_;
   if (is_confirmed) {
     if (member.confirmed_index > follower->position || !was_confirmed) {
       follower->moved_ms = now_ms_;
       follower->snapshots = 0;
     }
     follower->position = member.confirmed_index;
-  } else if (is_new_epoch || was_confirmed) {
-    // It can have confirmed all entries just before the stream forgot that.
-    follower->position = last_index_;
-    if (!HasLackedForLong(*follower, now_ms_)) follower->lacks_index = 0;
   }
   const bool lacks = follower->position < last_index_ || (!is_confirmed && member.ignores_appends);
   // A follower that has just returned keeps what it has lacked until it has had time to respond.
-  const bool has_caught_up = is_confirmed ? follower->position >= follower->lacks_index
-                                          : !lacks && now_ms_ - follower->moved_ms >= kPatienceMs;
-  if (has_caught_up) follower->lacks_index = 0;
+  const bool has_had_time = now_ms_ - follower->moved_ms >= kPatienceMs;
+  if (is_confirmed || has_had_time) follower->has_returned = false;
+  if (is_confirmed ? follower->position >= follower->lacks_index : !lacks && has_had_time) {
+    follower->lacks_index = 0;
+  }
   if (lacks && follower->lacks_index == 0) {
     follower->lacks_index = last_index_;
     follower->lacks_ms = now_ms_;

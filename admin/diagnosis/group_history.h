@@ -31,7 +31,8 @@ class GroupHistory {
   // What the leader knows about another member.
   struct Follower {
     NodeId node = 0;
-    uint64_t epochs = 0;  // See Surroundings::Other.
+    uint64_t incarnation = 0;  // See Surroundings::Other for these two.
+    uint64_t epochs = 0;
     // The last entry that it has confirmed. Without one, the last entry that it can have.
     uint64_t position = 0;
     // An entry that it lacks, and since when. `lacks_index` is 0 if there is none.
@@ -42,6 +43,9 @@ class GroupHistory {
     uint64_t snapshot_call = 0;
     uint32_t snapshots = 0;
     bool is_confirmed = false;
+    // True if it may have missed entries while it was away, and has confirmed nothing since.
+    bool has_returned = false;
+    bool keeps_asking = false;  // True if it asks for votes whichever leader is elected.
     Progress progress = Progress::kUnknown;
   };
 
@@ -67,6 +71,10 @@ class GroupHistory {
   void UpdateFollowers(const GroupState& group, const Surroundings& around);
   Progress ProgressOf(const MemberFacts& member, const Surroundings::Other& other,
                       const Transfer* snapshot, Follower* follower) const;
+  // Forgets what the end of an epoch has made uncertain.
+  void BeginEpoch(const Surroundings::Other& other, Follower* follower) const;
+  // Returns true if the last request of `member` is so recent that another one can follow.
+  bool HasAskedLately(const MemberFacts& member) const;
   void UpdatePosition(const MemberFacts& member, const Surroundings::Other& other,
                       Follower* follower) const;
 
@@ -83,6 +91,7 @@ class GroupHistory {
   // The last request for votes, and the longest pause between two of them.
   std::optional<int64_t> asked_ms_;
   int64_t pause_ms_ = 0;
+  int64_t unrest_ms_ = 0;  // Since when the requests have had no long pause.
   int64_t leaderless_ms_ = 0;
   std::vector<Follower> followers_;
 };

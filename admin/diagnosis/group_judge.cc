@@ -83,7 +83,14 @@ void GroupJudge::Count(GroupSummary* summary, GroupLists* lists) const {
   }
   ListQuorum(lists);
   ListLeader(lists);
-  if (Leads()) ListFollowers(lists);
+  if (!Leads()) return;
+  ListFollowers(lists);
+  for (const MemberFacts& member : group_.members) {
+    const GroupHistory::Follower* const follower = history_.FindFollower(member.node);
+    if (follower == nullptr || !HasVote(member) || follower->is_confirmed) continue;
+    const bool lacks = follower->lacks_index != 0 && around_.Of(member.node).confirms;
+    if (follower->has_returned || lacks) summary->set_unconfirmed(summary->unconfirmed() + 1);
+  }
 }
 
 void GroupJudge::Add(GroupList* list, int64_t age_ms,
@@ -127,16 +134,8 @@ void GroupJudge::ListFollowers(GroupLists* lists) const {
     const GroupCondition condition =
         follower.progress == Progress::kStuck ? GROUP_STUCK_REPLICA : catches_up;
     const int64_t age_ms = follower.lacks_index == 0 ? 0 : now_ms_ - follower.lacks_ms;
-    Add(&lists->FindOrAdd(condition, member.node, 0), age_ms, [&] {
-      const std::string snapshot = SnapshotText(member);
-      if (follower.progress == Progress::kStuck && follower.snapshots > 0) {
-        return absl::StrCat("has confirmed none of ", Counted(follower.snapshots, "snapshot"));
-      }
-      if (!snapshot.empty()) return absl::StrCat("snapshot: ", snapshot);
-      if (!follower.is_confirmed) return std::string("has confirmed no entry");
-      const uint64_t last = std::max(history_.last_index(), follower.position);
-      return absl::StrCat(Counted(last - follower.position, "entry"), " behind");
-    });
+    Add(&lists->FindOrAdd(condition, member.node, 0), age_ms,
+        [&] { return LagText(member, follower); });
   }
 }
 
@@ -171,6 +170,21 @@ std::string GroupJudge::SnapshotText(const MemberFacts& member) const {
   const Transfer* const snapshot = around_.SnapshotTo(member.node, group_.group);
   if (member.awaits_snapshot) return "waiting";
   return snapshot == nullptr ? "" : ProgressText(*snapshot);
+}
+
+std::string GroupJudge::LagText(const MemberFacts& member,
+                                const GroupHistory::Follower& follower) const {
+  if (follower.keeps_asking) return "keeps asking for votes, and does not respond to its leader";
+  const std::string progress = SnapshotText(member);
+  std::string snapshot = progress.empty() ? "" : absl::StrCat("snapshot: ", progress);
+  if (follower.progress == Progress::kStuck && follower.snapshots > 0) {
+    return JoinClauses(
+        {"has confirmed none of " + Counted(follower.snapshots, "snapshot"), snapshot});
+  }
+  if (!snapshot.empty()) return snapshot;
+  if (!follower.is_confirmed) return "confirms no entry";
+  const uint64_t last = std::max(history_.last_index(), follower.position);
+  return absl::StrCat(Counted(last - follower.position, "entry"), " behind");
 }
 
 std::string GroupJudge::StateText(const MemberFacts& member) const {

@@ -52,6 +52,7 @@ class GroupJudge {
   // Returns "node 1 " and `one`, or "nodes 1, 2 " and `several`, or "" if no voter passes `test`.
   std::string VotersText(Test test, const char* one, const char* several) const;
   std::string SnapshotText(const MemberFacts& member) const;
+  std::string LagText(const MemberFacts& member, const GroupHistory::Follower& follower) const;
   std::string StateText(const MemberFacts& member) const;
   Replica ReplicaOf(const MemberFacts& member) const;
 

@@ -181,12 +181,15 @@ std::optional<GroupSummary> SumOfGroups(const Cluster& cluster) {
 }
 
 Verdict GroupVerdictOf(const Cluster& cluster) {
-  if (!cluster.groups().has_weakest()) {
+  if (!cluster.groups().has_weakest() || cluster.groups().groups() == 0) {
     return {0, 0, 0, false, "There is no verdict yet: the nodes are looking at their groups."};
   }
   const GroupQuorum& weakest = cluster.groups().weakest();
   std::string text = StoppedText(cluster.groups());
   if (text.empty()) text = WorkingText(cluster);
+  if (const uint64_t alone = CountOf(cluster.groups(), GROUP_ORPHAN); alone > 0) {
+    absl::StrAppend(&text, " This omits ", Counted(alone, "replica"), " without a leader.");
+  }
   if (const uint64_t late = CountOf(cluster.groups(), GROUP_LATE_THREAD); late > 0) {
     absl::StrAppend(&text, " Late threads hold up ", Counted(late, "replica"), ".");
   }

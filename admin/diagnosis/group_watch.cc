@@ -16,8 +16,9 @@ void GroupWatch::UpdateThreads(const std::vector<ThreadState>& threads, int64_t 
   for (uint32_t i = 0; i < threads.size(); ++i) {
     Waiting& waiting = waiting_[i];
     const bool waits = threads[i].has_work && threads[i].groups > 0;
-    if (!waits || waiting.deliveries != threads[i].deliveries)
+    if (!waits || waiting.deliveries != threads[i].deliveries) {
       waiting = {threads[i].deliveries, {}};
+    }
     if (waits && !waiting.since_ms.has_value()) waiting.since_ms = now_ms;
     const int64_t waited_ms = now_ms - waiting.since_ms.value_or(now_ms);
     threads_[i].set_thread(i);

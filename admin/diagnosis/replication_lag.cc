@@ -148,8 +148,9 @@ void ReplicationLag::UpdatePosition(const PeerStatus& peer, const LogStatus& new
   const bool has_append = is_known && each->sent_term == log->term && each->sent_index != 0;
   if (has_responded && each->confirmed_index != 0) {
     Position& position = log->followers[peer.node];
-    if (position.confirmed && each->confirmed_index > position.index)
+    if (position.confirmed && each->confirmed_index > position.index) {
       position.advanced_ms = now_ms_;
+    }
     position.index = each->confirmed_index;
     position.confirmed = true;
   } else if (is_known && gets_snapshot) {

@@ -110,8 +110,9 @@ void DeposeOldLeaders(const Node& listed, NodeReports* reports) {
     };
     if (report.leads_other_groups() ||
         report.replicas() > static_cast<uint64_t>(std::max(report.leaders_size(), 1)) ||
-        report.leaders().empty())
+        report.leaders().empty()) {
       continue;
+    }
     if (absl::c_all_of(report.leaders(), has_other_leader)) Depose(&report);
   }
 }

@@ -19,6 +19,7 @@ bool HasResponses(const Traffic& traffic) {
 
 void AddStream(const Stream& stream, Surroundings::Other* other) {
   other->responds = Responds(stream);
+  other->incarnation = stream.incarnation();
   other->confirms = HasResponses(stream.received());
   other->gets_installation = stream.behind().gets_snapshot();
   const std::tuple epochs(stream.incarnation(), stream.send_epoch(), stream.receive_epoch());

@@ -24,7 +24,8 @@ class Surroundings {
     bool confirms = false;   // Its Raft responds to appends with MsgAppResp.
     // True if it gets a snapshot as calls, whose group is not known.
     bool gets_installation = false;
-    uint64_t epochs = 0;  // Changes whenever the stream forgets the positions in its groups.
+    uint64_t incarnation = 0;  // Identifies its process.
+    uint64_t epochs = 0;       // Changes whenever the stream forgets the positions in its groups.
   };
 
   Surroundings() = default;

@@ -58,8 +58,9 @@ class GroupsTest : public ::testing::Test {
     state.SeeLeader(NodeAt(group, 0), /*its_term=*/1, /*index=*/100);
     const std::set<NodeId> voters = {NodeAt(group, 0), NodeAt(group, 1), NodeAt(group, 2)};
     for (const NodeId voter : voters) {
-      if (voters.count(node) != 0)
+      if (voters.count(node) != 0) {
         state.members.push_back({voter, true, false, false, false, 1, 100, {}});
+      }
     }
     if (fault_) fault_(node, &state);
     return state;
@@ -96,6 +97,7 @@ class GroupsTest : public ::testing::Test {
       stream->set_down_ms(now_ms_ - reached_ms_[{node, id}]);
       stream->set_state_age_ms(now_ms_);
       stream->set_send_epoch(epoch_);
+      stream->set_incarnation(incarnation_);
       if (id != mute_) stream->mutable_received()->add_kinds()->set_type("MsgAppResp");
     }
     *list.mutable_node()->add_transfers() = snapshot_;
@@ -185,8 +187,9 @@ class GroupsTest : public ::testing::Test {
   std::set<NodeId> cut_off_;
   std::map<std::pair<NodeId, NodeId>, int64_t> reached_ms_;
   std::function<void(NodeId, GroupState*)> fault_;
-  NodeId mute_ = 0;    // This node has sent no MsgAppResp.
-  Transfer snapshot_;  // Each node sends it.
+  NodeId mute_ = 0;           // This node has sent no MsgAppResp.
+  Transfer snapshot_;         // Each node sends it.
+  uint64_t incarnation_ = 1;  // That of all peers.
   uint32_t epoch_ = 0;
   int64_t now_ms_ = 0;
 };
@@ -319,6 +322,9 @@ TEST_F(GroupsTest, FollowerWhoseSnapshotsKeepFailingIsStuck) {
     Run(15);
     EXPECT_EQ(ViewOf(7).replicas(1).state(), call <= 3 ? "catching up" : "stuck");
   }
+  ++incarnation_;
+  Run(15);
+  EXPECT_EQ(ViewOf(7).replicas(1).state(), "catching up");
 }
 
 TEST_F(GroupsTest, NodeThatHasNeverConfirmedAnAppendIsStuck) {
@@ -329,12 +335,57 @@ TEST_F(GroupsTest, NodeThatHasNeverConfirmedAnAppendIsStuck) {
   EXPECT_EQ(Findings().at(1), "Node 2 has a stuck replica in 1 group: 7.");
 }
 
+TEST_F(GroupsTest, GroupWhoseLastLeaderAloneAsksForVotesHasNoLeader) {
+  Start(4, 60);
+  AskForVotes({4}, /*period_ms=*/1000);
+  Run(60);
+  EXPECT_EQ(Findings()[0], "1 of 60 groups has no leader: group 7.");
+}
+
+TEST_F(GroupsTest, FollowerThatDeposesEachLeaderIsStuck) {
+  Start(4, 60);
+  AskForVotes({2}, /*period_ms=*/3000);
+  fault_ = [this, asks = fault_](NodeId node, GroupState* state) {
+    asks(node, state);
+    if (state->group == 7) state->SeeLeader(state->leader, state->term = now_ms_ / 3000, 100);
+  };
+  Run(40);
+  EXPECT_EQ(Findings().at(1), "Node 2 has a stuck replica in 1 group: 7.");
+}
+
+TEST_F(GroupsTest, ChangeOfTheLinkLeavesAReplicaStuck) {
+  Start(4, 60);
+  Write({7}, {2}, [](MemberFacts*) {});
+  Run(13);
+  ++epoch_;
+  fault_ = [](NodeId, GroupState* state) {
+    for (MemberFacts& member : state->members) member.confirmed_term = 0;
+  };
+  Run(30);
+  EXPECT_EQ(Findings().at(1), "Node 2 has a stuck replica in 1 group: 7.");
+}
+
+TEST_F(GroupsTest, VoterIsUnconfirmedFromAQuickRestartUntilItResponds) {
+  Start(4, 60);
+  ++incarnation_;
+  Write({7}, {2}, [](MemberFacts* member) { member->confirmed_term = 0; });
+  for (int i = 0; i < 15; ++i) {
+    Run(1);
+    ASSERT_EQ(machines_[4].list.node().group_summary().unconfirmed(), 1u) << i;
+  }
+  Write({7}, {}, nullptr);
+  Run(1);
+  EXPECT_EQ(machines_[4].list.node().group_summary().unconfirmed(), 0u);
+}
+
 TEST_F(GroupsTest, ReplicaThatAloneAsksForVotesIsAnOrphan) {
   Start(4, 60);
   AskForVotes({2}, /*period_ms=*/1000);
   Run(35);
-  EXPECT_EQ(Findings(),
-            (Texts{healthy_[0], "Node 2 has a replica that hears no leader in 1 group: 7."}));
+  EXPECT_EQ(Findings(), (Texts{"60 of 60 groups have a quorum, but 1 tolerates no failure: group "
+                               "7. This omits 1 replica without a leader.",
+                               "Node 2 has a stuck replica in 1 group: 7.",
+                               "Node 2 has a replica that hears no leader in 1 group: 7."}));
 }
 
 TEST_F(GroupsTest, EmptyReplicaThatHearsNobodyIsAnOrphan) {

@@ -62,8 +62,9 @@ std::vector<admin::GroupView> ClusterSurvey::ViewsOf(uint64_t group) const {
     const absl::StatusOr<std::unique_ptr<Client>> client =
         Client::CreateAt(flags_, response.address, is_given ? 0 : node);
     admin::GroupView view;
-    if (!client.ok() || !(**client)->GetGroup((*client)->Context().get(), request, &view).ok())
+    if (!client.ok() || !(**client)->GetGroup((*client)->Context().get(), request, &view).ok()) {
       continue;
+    }
     admin::CleanTexts(&view);
     views.push_back(std::move(view));
   }

@@ -27,11 +27,11 @@ bool AwaitsRdma(const admin::StreamList& list) {
 }
 
 // Returns true if the node of `list` has many groups, and has not judged all of them since a member
-// has connected.
+// has connected, or waits for the first response of a voter.
 bool AwaitsGroups(const admin::StreamList& list) {
   const admin::Node& node = list.node();
   if (node.replicas() <= 1) return false;
-  return !node.has_group_summary() ||
+  return !node.has_group_summary() || node.group_summary().unconfirmed() > 0 ||
          absl::c_any_of(list.streams(), [&](const admin::Stream& stream) {
            return !stream.not_member() && stream.state_age_ms() <= node.group_summary().age_ms();
          });
@@ -61,7 +61,7 @@ std::string MemberText(const admin::Member& member, const NodeResponse& response
   if (!slow.empty()) absl::StrAppend(&text, " (", slow, ")");
   if (admin::HasEmulatedRdma(response.list)) text += ", with emulated RDMA";
   if (AwaitsRdma(response.list)) text += ", waiting for RDMA";
-  if (AwaitsGroups(response.list)) text += ", still looking at its groups";
+  if (AwaitsGroups(response.list)) text += ", still checking its groups";
   if (!member.report().version().empty()) {
     absl::StrAppend(&text, ", version ", member.report().version());
   }
@@ -155,8 +155,9 @@ admin::Cluster JudgeCluster(uint64_t first, Responses responses, absl::Time now)
     const auto has_many = [](const auto& entry) { return entry.second.list.node().replicas() > 1; };
     // With many groups, the members are those of all nodes.
     if (absl::c_none_of(responses, has_many)) ShareMembers(source, &responses);
-    if (responses.count(first) == 0 || !admin::KnowsMembers(responses.at(first).list.node()))
+    if (responses.count(first) == 0 || !admin::KnowsMembers(responses.at(first).list.node())) {
       first = source;
+    }
   }
   const admin::StreamList& list = responses.at(first).list;
   admin::Cluster cluster = admin::ClusterOf(list, ReportsOf(first, responses), now);

@@ -28,8 +28,9 @@ std::string AdviceLine(const admin::Problem& problem) {
 
 std::string ListsText(const admin::Cluster& cluster, size_t columns) {
   std::string text = absl::StrCat(cluster.summary(), "\n");
-  if (cluster.groups().lists().empty())
+  if (cluster.groups().lists().empty()) {
     return absl::StrCat(text, admin::NoListsText(cluster), "\n");
+  }
   Rows rows = {{"GROUP", "STATE", "NODE", "FOR", "DETAILS"}};
   for (const admin::GroupList& list : cluster.groups().lists()) {
     const admin::Problem problem = admin::AdvisedProblemOf(list, cluster);

@@ -61,8 +61,9 @@ TransportStatus Node::Describe() {
 bool Node::DescribeGroups(GroupId first, size_t count, GroupStates* states) {
   std::optional<GroupStates> found = Look<GroupStates>(
       [this, first, count] { return core_.DescribeGroups(first, count, replicas_); });
-  if (found.has_value()) *states = *std::move(found);
-  return found.has_value();
+  if (!found.has_value()) return false;
+  *states = *std::move(found);
+  return true;
 }
 
 }  // namespace hawser

@@ -114,8 +114,9 @@ std::vector<SharedReplica> RemovalNotices::TakeDue() {
     if (replica == nullptr) continue;
     const bool stays = replica->WithMembers([&](MemberState& state) {
       state.is_watched = state.removal.MayAsk();
-      if (state.is_watched && state.removal.OnPause(replica->TakeHeard(Replica::kForRemoval)))
+      if (state.is_watched && state.removal.OnPause(replica->TakeHeard(Replica::kForRemoval))) {
         due.push_back(replica);
+      }
       return state.is_watched;
     });
     if (stays) watched_.push_back(replica);

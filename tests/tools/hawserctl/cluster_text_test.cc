@@ -348,6 +348,7 @@ TEST(ClusterTextTest, ListsFromBeforeTheReturnOfANodeAreNotComplete) {
     own->clear_voter_sets();
     own->set_replicas(9);
     own->set_leads(true);
+    own->mutable_group_summary()->set_groups(3);
     own->mutable_group_summary()->set_age_ms(4000);
     own->mutable_group_summary()->mutable_weakest()->set_voters(3);
     own->mutable_group_summary()->mutable_weakest()->set_working(3);
