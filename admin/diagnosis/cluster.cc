@@ -186,13 +186,20 @@ class ClusterBuilder {
     }
   }
 
-  // Sets how far the member is behind. If there are several leaders, the worst view counts.
+  // Sets how far the member is behind. If there are several leaders, the worst view counts, but the
+  // entries of leaders with many groups are added.
   void AddLeadersView(Member* member) const {
+    uint64_t entries = 0;
+    uint64_t bytes = 0;
     for (const auto& [node, report] : reports_) {
       for (const Follower& follower : report.followers()) {
         if (!report.leads() || follower.node() != member->node()) continue;
         const bool worse = !member->has_behind() || IsWorse(follower.behind(), member->behind());
         if (worse) *member->mutable_behind() = follower.behind();
+        if (report.replicas() > 1) {
+          entries += follower.behind().entries();
+          bytes += follower.behind().bytes();
+        }
         // Only one of the paths to the member may be slow, or lose packets.
         const bool has_cause = !follower.delay().cause().empty();
         const bool had_cause = !member->delay().cause().empty();
@@ -201,6 +208,9 @@ class ClusterBuilder {
         }
       }
     }
+    if (entries <= member->behind().entries()) return;
+    member->mutable_behind()->set_entries(entries);
+    member->mutable_behind()->set_bytes(bytes);
   }
 
   // Returns true if another node was connected to the peer after this node had lost it.

@@ -58,7 +58,13 @@ const RaftThread* GroupJudge::Thread() const {
 bool GroupJudge::IsOrphan() const {
   // A replica hears nothing while its thread is late.
   if (Thread() != nullptr && Thread()->late_ms() > 0) return false;
-  return group_.empty_ms >= kEmptyMs || history_.leaderless() == Leaderless::kThisReplica;
+  return group_.empty_ms >= kEmptyMs ||
+         (history_.leaderless() == Leaderless::kThisReplica && !LacksLeader());
+}
+
+bool GroupJudge::LacksLeader() const {
+  return history_.leaderless() == Leaderless::kGroup ||
+         (history_.leaderless() == Leaderless::kThisReplica && around_.NobodyLeads(group_.group));
 }
 
 bool GroupJudge::IsBehind(const MemberFacts& member) const {
@@ -114,7 +120,7 @@ void GroupJudge::ListQuorum(GroupLists* lists) const {
 }
 
 void GroupJudge::ListLeader(GroupLists* lists) const {
-  if (history_.leaderless() != Leaderless::kGroup || SpareOf(running_) < 0) return;
+  if (!LacksLeader() || SpareOf(running_) < 0) return;
   const auto asks = [&](const MemberFacts& member) { return history_.AsksForVotes(member); };
   const NodeId lowest = LowestJudge(asks);
   if (lowest == 0 ? !is_lowest_ : lowest != around_.self()) return;

@@ -39,6 +39,7 @@ class GroupJudge {
   NodeId LowestJudge(Test test) const;
   const RaftThread* Thread() const;
   bool IsOrphan() const;
+  bool LacksLeader() const;
   bool IsBehind(const MemberFacts& member) const;
   bool Leads() const;
 

@@ -1,5 +1,6 @@
 #include "admin/diagnosis/group_lists.h"
 
+#include <iterator>
 #include <utility>
 
 #include "absl/algorithm/container.h"
@@ -50,6 +51,17 @@ uint64_t CountOf(const GroupSummary& summary, GroupCondition condition) {
     if (list.condition() == condition) count += list.count();
   }
   return count;
+}
+
+std::set<uint64_t> GroupsInDoubt(const GroupSummary& summary) {
+  constexpr size_t kGroupsMax = 8;
+  std::set<uint64_t> groups;
+  for (const GroupList& list : summary.lists()) {
+    if (list.condition() != GROUP_ORPHAN && list.condition() != GROUP_NO_LEADER) continue;
+    for (const ListedGroup& listed : list.groups()) groups.insert(listed.group());
+  }
+  while (groups.size() > kGroupsMax) groups.erase(std::prev(groups.end()));
+  return groups;
 }
 
 int SpareOf(const GroupQuorum& quorum) {

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <tuple>
 
 #include "admin/admin.pb.h"
@@ -32,6 +33,10 @@ class GroupLists {
 void CutLists(int groups_max, GroupSummary* summary);
 // Returns the sum of the counts of the lists with `condition`.
 uint64_t CountOf(const GroupSummary& summary, GroupCondition condition);
+
+// Returns the first few groups in which the node of `summary` hears no leader. Only the views of
+// the other nodes show whether such a group has one.
+std::set<uint64_t> GroupsInDoubt(const GroupSummary& summary);
 
 // Returns how many further voters can fail. The result is negative without a quorum.
 int SpareOf(const GroupQuorum& quorum);

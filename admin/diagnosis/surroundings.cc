@@ -33,10 +33,27 @@ bool Judges(const Member& member, const Stream* stream) {
   return stream != nullptr && stream->state_age_ms() < kReportDelayMs;
 }
 
+absl::flat_hash_set<GroupId> UnledGroups(const Cluster& cluster, NodeId self) {
+  absl::flat_hash_map<GroupId, int> denials;
+  int others = 0;
+  for (const Member& member : cluster.members()) {
+    if (member.node() == self || member.state() == kMemberDown) continue;
+    ++others;
+    for (const GroupView& view : member.report().views()) {
+      if (view.leader() != member.node()) ++denials[view.group()];
+    }
+  }
+  absl::flat_hash_set<GroupId> unled;
+  for (const auto& [group, count] : denials) {
+    if (count == others) unled.insert(group);
+  }
+  return unled;
+}
+
 }  // namespace
 
 Surroundings::Surroundings(const StreamList& list, const Cluster& cluster)
-    : self_(list.node().node()) {
+    : self_(list.node().node()), unled_(UnledGroups(cluster, self_)) {
   for (const ListedMember& member : list.node().members()) {
     nodes_[member.node()].name = member.name();
     uses_stock_ = uses_stock_ || member.stock() != ListedMember::STOCK_UNUSED;

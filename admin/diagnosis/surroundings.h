@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "absl/container/flat_hash_map.h"
+#include "absl/container/flat_hash_set.h"
 #include "admin/admin.pb.h"
 #include "transport/types.h"
 
@@ -38,6 +39,8 @@ class Surroundings {
   // Also describes this node.
   const Other& Of(NodeId node) const;
   std::string NameOf(NodeId node) const;
+  // Returns true if all other members have sent their views of `group`, and none of them leads it.
+  bool NobodyLeads(GroupId group) const { return unled_.contains(group); }
   // Returns the snapshot of `group` that this node sends to `node`, or nullptr.
   const Transfer* SnapshotTo(NodeId node, GroupId group) const;
 
@@ -46,6 +49,7 @@ class Surroundings {
   bool uses_stock_ = false;
   absl::flat_hash_map<NodeId, Other> nodes_;
   Other unknown_;
+  absl::flat_hash_set<GroupId> unled_;
   absl::flat_hash_map<std::pair<NodeId, GroupId>, Transfer> snapshots_;
 };
 

@@ -147,6 +147,15 @@ TEST_F(FindingsTest, PairsWithOneCauseShareAProblem) {
   ExpectEverywhere({PROBLEM_RDMA_LOST, PROBLEM_RDMA_LOST});
 }
 
+TEST_F(FindingsTest, LagsAtLeadersWithManyGroupsAreAdded) {
+  for (const uint64_t leader : {1, 2}) {
+    lists_[leader].mutable_node()->set_leads(true);
+    lists_[leader].mutable_node()->set_replicas(9);
+    StreamOf(leader, 3)->mutable_behind()->set_entries(10 * leader);
+  }
+  EXPECT_EQ(Judge(1, 0).members(2).behind().entries(), 30u);
+}
+
 TEST_F(FindingsTest, EveryMemberSeesADrain) {
   StreamOf(2, 3)->set_drain("draining");
   ExpectEverywhere({PROBLEM_DRAINED});

@@ -116,6 +116,10 @@ class GroupsTest : public ::testing::Test {
     }
     NodeReports reports = machine->store.Current(machine->list.cluster(), now_ms_);
     reports[node] = ReportOf(list);
+    for (const GroupId group : wanted_) {
+      *reports[node].add_views() =
+          machine->watch.ViewOf(group, StatesAt(node, group, group), now_ms_);
+    }
     reports[node].set_version("0.4.0");
     reports[node].set_http_address(absl::StrCat("127.0.0.1:720", node));
     *list.mutable_cluster() = ClusterOf(list, reports, absl::UnixEpoch());
@@ -185,6 +189,7 @@ class GroupsTest : public ::testing::Test {
   GroupId groups_ = 0;
   std::set<NodeId> down_;
   std::set<NodeId> cut_off_;
+  std::set<GroupId> wanted_;
   std::map<std::pair<NodeId, NodeId>, int64_t> reached_ms_;
   std::function<void(NodeId, GroupState*)> fault_;
   NodeId mute_ = 0;           // This node has sent no MsgAppResp.
@@ -340,6 +345,22 @@ TEST_F(GroupsTest, GroupWhoseLastLeaderAloneAsksForVotesHasNoLeader) {
   AskForVotes({4}, /*period_ms=*/1000);
   Run(60);
   EXPECT_EQ(Findings()[0], "1 of 60 groups has no leader: group 7.");
+}
+
+TEST_F(GroupsTest, OnlyReplicaThatIsLeftOfAGroupIsNoOrphan) {
+  Start(4, 60);
+  AskForVotes({2}, /*period_ms=*/1000);
+  Run(35);
+  wanted_ = GroupsInDoubt(machines_[2].list.node().group_summary());
+  Run(5);
+  EXPECT_EQ(CountOf(cluster().groups(), GROUP_ORPHAN), 1u);
+  fault_ = [asks = fault_](NodeId node, GroupState* state) {
+    asks(node, state);
+    if (state->group == 7 && node != 2) state->members.clear();
+  };
+  Run(5);
+  EXPECT_EQ(Findings(),
+            (Texts{"1 of 59 groups has no leader: group 7.", "1 group has no leader: 7."}));
 }
 
 TEST_F(GroupsTest, FollowerThatDeposesEachLeaderIsStuck) {
