@@ -8,6 +8,11 @@ namespace {
 
 constexpr size_t kCellsMin = 16;
 
+// Further cases would turn the switch of UpdateSlot into an indirect jump.
+[[gnu::noinline]] void MarkOther(MessageType type, SlotState* slot) {
+  if (type == MessageType::kVote || type == MessageType::kPreVote) slot->marks |= SlotState::kAsks;
+}
+
 }  // namespace
 
 void UpdateSlot(const MessageView& message, SlotState* slot) {
@@ -31,12 +36,8 @@ void UpdateSlot(const MessageView& message, SlotState* slot) {
     case MessageType::kHeartbeatResp:
       slot->MarkHeartbeat(message.type, message.term);
       break;
-    case MessageType::kVote:
-    case MessageType::kPreVote:
-      slot->marks |= SlotState::kAsks;
-      return;
     default:
-      return;
+      return MarkOther(message.type, slot);
   }
   slot->last_count =
       message.type == MessageType::kApp ? static_cast<uint32_t>(message.entries.size()) : 0;
