@@ -99,8 +99,20 @@ void GroupHistory::UpdateRequests(const GroupState& group, const Surroundings& a
   }
   const int64_t pause_ms = last_ms.has_value() && asked_ms_.has_value() ? *last_ms - *asked_ms_ : 0;
   if (pause_ms >= kRoundMs && pause_ms < kAsksAgainMsMax) pause_ms_ = std::max(pause_ms_, pause_ms);
-  if (!asked_ms_.has_value() || pause_ms >= kAloneMs) unrest_ms_ = last_ms.value_or(now_ms_);
   asked_ms_ = last_ms;
+  std::vector<std::pair<NodeId, int64_t>> askers;
+  for (const MemberFacts& member : group.members) {
+    if (member.node == leader_ || !HasAskedLately(member)) continue;
+    askers.emplace_back(member.node, AsksSinceMs(member));
+  }
+  askers_ = std::move(askers);
+}
+
+int64_t GroupHistory::AsksSinceMs(const MemberFacts& member) const {
+  for (const auto& [node, since_ms] : askers_) {
+    if (node == member.node) return since_ms;
+  }
+  return now_ms_ - *member.asked_ms;
 }
 
 void GroupHistory::UpdateLeaderless(const GroupState& group, const Surroundings& around) {
@@ -120,11 +132,12 @@ void GroupHistory::UpdateLeaderless(const GroupState& group, const Surroundings&
     const GroupQuorum may_follow = QuorumOf(group, [&](const MemberFacts& member) {
       return !around.Of(member.node).is_absent && !asks(member);
     });
-    // A successor of this node would have shown its term.
+    // A successor of this node would have shown its term, unless this node has left the group.
     const auto responds = [&](const MemberFacts& member) {
       return around.Of(member.node).responds;
     };
     const bool has_stepped_down = asks_itself && leader_ == self_ && !around.uses_stock() &&
+                                  around.TermLedElsewhere(group.group) <= term_ &&
                                   absl::c_all_of(group.members, responds);
     if (has_stepped_down || SpareOf(may_follow) < 0) return Leaderless::kGroup;
     const bool is_alone = asks_itself && (leader_ == 0 || around.Of(leader_).responds);
@@ -168,7 +181,7 @@ GroupHistory::Progress GroupHistory::ProgressOf(const MemberFacts& member,
   if (!other.responds) return Progress::kUnknown;
   // Each election that such a follower causes restarts the other timers.
   follower->keeps_asking =
-      HasAskedLately(member) && now_ms_ - *member.asked_ms - unrest_ms_ >= kAloneMs;
+      HasAskedLately(member) && now_ms_ - *member.asked_ms - AsksSinceMs(member) >= kAloneMs;
   if (follower->keeps_asking) return Progress::kStuck;
   if (snapshot != nullptr &&
       std::exchange(follower->snapshot_call, snapshot->call()) != snapshot->call()) {

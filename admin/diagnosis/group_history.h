@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "absl/functional/function_ref.h"
@@ -67,6 +68,8 @@ class GroupHistory {
  private:
   void UpdateLeader(const GroupState& group);
   void UpdateRequests(const GroupState& group, const Surroundings& around);
+  // Returns the time of the first request of `member`, which must have asked lately.
+  int64_t AsksSinceMs(const MemberFacts& member) const;
   void UpdateLeaderless(const GroupState& group, const Surroundings& around);
   void UpdateFollowers(const GroupState& group, const Surroundings& around);
   Progress ProgressOf(const MemberFacts& member, const Surroundings::Other& other,
@@ -91,7 +94,8 @@ class GroupHistory {
   // The last request for votes, and the longest pause between two of them.
   std::optional<int64_t> asked_ms_;
   int64_t pause_ms_ = 0;
-  int64_t unrest_ms_ = 0;  // Since when the requests have had no long pause.
+  // The members that ask for votes, each with its first request since it has led or responded.
+  std::vector<std::pair<NodeId, int64_t>> askers_;
   int64_t leaderless_ms_ = 0;
   std::vector<Follower> followers_;
 };

@@ -1,5 +1,6 @@
 #include "admin/diagnosis/group_lists.h"
 
+#include <algorithm>
 #include <iterator>
 #include <utility>
 
@@ -35,6 +36,12 @@ google::protobuf::RepeatedPtrField<GroupList> GroupLists::Take() {
   for (auto& [key, list] : std::exchange(lists_, {})) {
     absl::c_sort(*list.mutable_groups(),
                  [](const ListedGroup& a, const ListedGroup& b) { return a.group() < b.group(); });
+    // Around an election, the reports of two leaders can have the same group.
+    auto& groups = *list.mutable_groups();
+    const auto is_same = [](const auto& a, const auto& b) { return a.group() == b.group(); };
+    const auto end = std::unique(groups.begin(), groups.end(), is_same);
+    list.set_count(list.count() - static_cast<uint64_t>(groups.end() - end));
+    groups.erase(end, groups.end());
     CutList(kListedGroupsMax, &list);
     *all.Add() = std::move(list);
   }

@@ -176,7 +176,10 @@ std::optional<GroupSummary> SumOfGroups(const Cluster& cluster) {
     OfferWeakest(more.weakest(), &*sum);
     for (const GroupList& list : more.lists()) lists.Add(list);
   }
-  if (sum.has_value()) *sum->mutable_lists() = lists.Take();
+  if (!sum.has_value()) return sum;
+  *sum->mutable_lists() = lists.Take();
+  // The node that should count all groups can have lost its replicas.
+  if (sum->groups() == 0) sum->set_groups(sum->leads());
   return sum;
 }
 

@@ -1,5 +1,6 @@
 #include "admin/diagnosis/surroundings.h"
 
+#include <algorithm>
 #include <tuple>
 
 #include "absl/algorithm/container.h"
@@ -33,27 +34,10 @@ bool Judges(const Member& member, const Stream* stream) {
   return stream != nullptr && stream->state_age_ms() < kReportDelayMs;
 }
 
-absl::flat_hash_set<GroupId> UnledGroups(const Cluster& cluster, NodeId self) {
-  absl::flat_hash_map<GroupId, int> denials;
-  int others = 0;
-  for (const Member& member : cluster.members()) {
-    if (member.node() == self || member.state() == kMemberDown) continue;
-    ++others;
-    for (const GroupView& view : member.report().views()) {
-      if (view.leader() != member.node()) ++denials[view.group()];
-    }
-  }
-  absl::flat_hash_set<GroupId> unled;
-  for (const auto& [group, count] : denials) {
-    if (count == others) unled.insert(group);
-  }
-  return unled;
-}
-
 }  // namespace
 
 Surroundings::Surroundings(const StreamList& list, const Cluster& cluster)
-    : self_(list.node().node()), unled_(UnledGroups(cluster, self_)) {
+    : self_(list.node().node()) {
   for (const ListedMember& member : list.node().members()) {
     nodes_[member.node()].name = member.name();
     uses_stock_ = uses_stock_ || member.stock() != ListedMember::STOCK_UNUSED;
@@ -68,6 +52,7 @@ Surroundings::Surroundings(const StreamList& list, const Cluster& cluster)
   }
   for (const Member& member : cluster.members()) {
     if (member.node() == self_) continue;
+    if (member.state() != kMemberDown) AddViews(member);
     Other& other = nodes_[member.node()];
     other.is_absent =
         !other.responds && (member.state() == kMemberDown || member.state() == kMemberDrained);
@@ -79,6 +64,27 @@ Surroundings::Surroundings(const StreamList& list, const Cluster& cluster)
     snapshots_[{transfer.node(), transfer.group()}] = transfer;
     nodes_[transfer.node()].gets_installation = false;
   }
+}
+
+void Surroundings::AddViews(const Member& member) {
+  ++others_;
+  for (const GroupView& view : member.report().views()) {
+    Views& views = views_[view.group()];
+    ++views.count;
+    if (view.leader() == member.node()) {
+      views.led_term = std::max({views.led_term, view.term(), uint64_t{1}});
+    }
+  }
+}
+
+bool Surroundings::NobodyLeads(GroupId group) const {
+  const auto found = views_.find(group);
+  return found != views_.end() && found->second.count == others_ && found->second.led_term == 0;
+}
+
+uint64_t Surroundings::TermLedElsewhere(GroupId group) const {
+  const auto found = views_.find(group);
+  return found == views_.end() ? 0 : found->second.led_term;
 }
 
 const Surroundings::Other& Surroundings::Of(NodeId node) const {

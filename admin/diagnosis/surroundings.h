@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "absl/container/flat_hash_map.h"
-#include "absl/container/flat_hash_set.h"
 #include "admin/admin.pb.h"
 #include "transport/types.h"
 
@@ -40,16 +39,27 @@ class Surroundings {
   const Other& Of(NodeId node) const;
   std::string NameOf(NodeId node) const;
   // Returns true if all other members have sent their views of `group`, and none of them leads it.
-  bool NobodyLeads(GroupId group) const { return unled_.contains(group); }
+  bool NobodyLeads(GroupId group) const;
+  // Returns the highest term in which another member's view says that it leads `group`, or 0.
+  uint64_t TermLedElsewhere(GroupId group) const;
   // Returns the snapshot of `group` that this node sends to `node`, or nullptr.
   const Transfer* SnapshotTo(NodeId node, GroupId group) const;
 
  private:
+  // What the other members see of one group.
+  struct Views {
+    int count = 0;
+    uint64_t led_term = 0;
+  };
+
+  void AddViews(const Member& member);
+
   NodeId self_ = 0;
   bool uses_stock_ = false;
   absl::flat_hash_map<NodeId, Other> nodes_;
   Other unknown_;
-  absl::flat_hash_set<GroupId> unled_;
+  int others_ = 0;  // The other members that are not down.
+  absl::flat_hash_map<GroupId, Views> views_;
   absl::flat_hash_map<std::pair<NodeId, GroupId>, Transfer> snapshots_;
 };
 

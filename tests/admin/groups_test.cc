@@ -345,6 +345,27 @@ TEST_F(GroupsTest, GroupWhoseLastLeaderAloneAsksForVotesHasNoLeader) {
   AskForVotes({4}, /*period_ms=*/1000);
   Run(60);
   EXPECT_EQ(Findings()[0], "1 of 60 groups has no leader: group 7.");
+
+  // The group has gone on without it.
+  wanted_ = {7};
+  fault_ = [asks = fault_](NodeId node, GroupState* state) {
+    asks(node, state);
+    if (state->group != 7 || node == 4 || state->members.empty()) return;
+    state->members.pop_back();
+    state->SeeLeader(1, state->term = 2, 100);
+  };
+  Run(40);
+  EXPECT_EQ(CountOf(cluster().groups(), GROUP_NO_LEADER), 0u);
+  EXPECT_EQ(CountOf(cluster().groups(), GROUP_ORPHAN), 1u);
+}
+
+TEST_F(GroupsTest, RequestsOfOthersDoNotMakeAFollowerStuck) {
+  Start(4, 60);
+  AskForVotes({1}, /*period_ms=*/1000);
+  Run(40);
+  AskForVotes({2}, /*period_ms=*/1000);
+  Run(5);
+  EXPECT_EQ(CountOf(cluster().groups(), GROUP_STUCK_REPLICA), 0u);
 }
 
 TEST_F(GroupsTest, OnlyReplicaThatIsLeftOfAGroupIsNoOrphan) {
