@@ -50,6 +50,7 @@ void GroupHistory::Update(const GroupState& group, const Surroundings& around, i
   generation_ = group.generation;
   now_ms_ = now_ms;
   self_ = around.self();
+  term_elsewhere_ = std::max(term_elsewhere_, around.TermLedElsewhere(group.group));
   UpdateLeader(group);
   UpdateRequests(group, around);
   UpdateLeaderless(group, around);
@@ -137,7 +138,7 @@ void GroupHistory::UpdateLeaderless(const GroupState& group, const Surroundings&
       return around.Of(member.node).responds;
     };
     const bool has_stepped_down = asks_itself && leader_ == self_ && !around.uses_stock() &&
-                                  around.TermLedElsewhere(group.group) <= term_ &&
+                                  term_elsewhere_ <= term_ &&
                                   absl::c_all_of(group.members, responds);
     if (has_stepped_down || SpareOf(may_follow) < 0) return Leaderless::kGroup;
     const bool is_alone = asks_itself && (leader_ == 0 || around.Of(leader_).responds);

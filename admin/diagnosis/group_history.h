@@ -88,6 +88,7 @@ class GroupHistory {
   NodeId self_ = 0;
   int64_t now_ms_ = 0;
   uint64_t term_ = 0;
+  uint64_t term_elsewhere_ = 0;  // The highest term in which another node has said that it leads.
   NodeId leader_ = 0;
   uint64_t last_index_ = 0;
   std::optional<int64_t> elected_ms_;  // When the last new leader was seen.

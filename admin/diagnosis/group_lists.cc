@@ -1,7 +1,6 @@
 #include "admin/diagnosis/group_lists.h"
 
 #include <algorithm>
-#include <iterator>
 #include <utility>
 
 #include "absl/algorithm/container.h"
@@ -27,7 +26,7 @@ GroupList& GroupLists::FindOrAdd(GroupCondition condition, uint64_t node, uint32
 void GroupLists::Add(const GroupList& more) {
   if (more.groups().empty()) return;
   GroupList& list = FindOrAdd(more.condition(), more.node(), more.thread());
-  list.set_count(list.count() + more.count());
+  list.set_count(list.count() + std::max<uint64_t>(more.count(), more.groups().size()));
   list.mutable_groups()->MergeFrom(more.groups());
 }
 
@@ -63,11 +62,15 @@ uint64_t CountOf(const GroupSummary& summary, GroupCondition condition) {
 std::set<uint64_t> GroupsInDoubt(const GroupSummary& summary) {
   constexpr size_t kGroupsMax = 8;
   std::set<uint64_t> groups;
-  for (const GroupList& list : summary.lists()) {
-    if (list.condition() != GROUP_ORPHAN && list.condition() != GROUP_NO_LEADER) continue;
-    for (const ListedGroup& listed : list.groups()) groups.insert(listed.group());
+  // Orphans come last, because a true one stays in doubt until it is deleted.
+  for (const GroupCondition condition : {GROUP_NO_LEADER, GROUP_ORPHAN}) {
+    for (const GroupList& list : summary.lists()) {
+      if (list.condition() != condition) continue;
+      for (const ListedGroup& listed : list.groups()) {
+        if (groups.size() < kGroupsMax) groups.insert(listed.group());
+      }
+    }
   }
-  while (groups.size() > kGroupsMax) groups.erase(std::prev(groups.end()));
   return groups;
 }
 

@@ -354,9 +354,38 @@ TEST_F(GroupsTest, GroupWhoseLastLeaderAloneAsksForVotesHasNoLeader) {
     state->members.pop_back();
     state->SeeLeader(1, state->term = 2, 100);
   };
+  Run(3);
+  wanted_.clear();
   Run(40);
   EXPECT_EQ(CountOf(cluster().groups(), GROUP_NO_LEADER), 0u);
   EXPECT_EQ(CountOf(cluster().groups(), GROUP_ORPHAN), 1u);
+}
+
+TEST(GroupListsTest, OrphansDoNotKeepAGroupWithoutLeaderFromBeingAskedFor) {
+  GroupSummary summary;
+  GroupList& orphans = *summary.add_lists();
+  orphans.set_condition(GROUP_ORPHAN);
+  for (uint64_t group = 1; group <= 9; ++group) orphans.add_groups()->set_group(group);
+  GroupList& leaderless = *summary.add_lists();
+  leaderless.set_condition(GROUP_NO_LEADER);
+  leaderless.add_groups()->set_group(20);
+  EXPECT_EQ(GroupsInDoubt(summary), (std::set<uint64_t>{1, 2, 3, 4, 5, 6, 7, 20}));
+}
+
+TEST(GroupListsTest, GroupThatIsReportedTwiceCountsOnceWhateverThePeerHasCounted) {
+  for (const uint64_t count : {0, 1}) {
+    GroupList reported;
+    reported.set_condition(GROUP_NO_LEADER);
+    reported.set_count(count);
+    reported.add_groups()->set_group(7);
+    GroupLists lists;
+    lists.Add(reported);
+    lists.Add(reported);
+    const auto all = lists.Take();
+    ASSERT_EQ(all.size(), 1);
+    EXPECT_EQ(all[0].count(), 1u);
+    EXPECT_EQ(all[0].groups_size(), 1);
+  }
 }
 
 TEST_F(GroupsTest, RequestsOfOthersDoNotMakeAFollowerStuck) {
