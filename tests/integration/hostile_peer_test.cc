@@ -163,7 +163,7 @@ TEST_F(GiantMessageTest, GiantGrpcMessageIsRefused) {
 }
 
 // A few KiB would decompress to a frame of 16 MiB. The node must not decompress them.
-TEST_F(HostilePeerTest, CompressedMessageIsRefused) {
+TEST_F(GiantMessageTest, CompressedMessageIsRefused) {
   std::string bytes("\x0a\x80\x80\x80\x08", 5);
   bytes.append(16 * kMiB, 'z');
   RawGrpcClient client(a_->listen_address());
