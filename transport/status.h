@@ -362,6 +362,7 @@ struct GroupStatus {
 // Nodes of which a quorum needs a majority.
 struct VoterSet {
   std::vector<NodeId> voters;  // In ascending order.
+  uint64_t groups = 1;         // The number of groups that have these voters.
 };
 
 // What a Raft knows of a member from its stock transport. The C interface has the same numbers.
