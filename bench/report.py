@@ -46,9 +46,9 @@ def name_of(workload):
     """Returns a name that all contestants with the same workload share."""
     if "overview" in workload:
         return f"{sizes(workload)}, {workload['overview']['name']}"
-    if workload["rate"]:
-        return f"{sizes(workload)}, {workload['rate']} entries/s"
-    return f"{sizes(workload)}, depth {workload['depth']}"
+    load = f"{workload['rate']} entries/s" if workload["rate"] else f"depth {workload['depth']}"
+    groups = f", {workload['groups']:,} groups" if workload.get("groups", 1) > 1 else ""
+    return f"{sizes(workload)}, {load}{groups}"
 
 
 def contestant(workload):
@@ -407,7 +407,7 @@ def html_page(all_results):
 # of its elements. A field whose name ends with "?" can be missing.
 WORKLOAD = {
     "contestant": str, "storage": str, "emulated?": bool, "spin?": bool, "options?": [str],
-    "overview?": {"name": str},
+    "overview?": {"name": str}, "groups?": int,
     **dict.fromkeys(("followers", "entry_bytes", "max_entry_bytes", "depth", "rate",
                      "entries_per_message", "ack_every"), int)}
 METRICS = dict.fromkeys(

@@ -100,6 +100,7 @@ std::string Legend(const Results& run) {
   std::string legend = absl::StrFormat(
       "\nMedians of %d rounds; max is the largest value of all rounds.\n"
       "Latency: time from %s until a majority has the entry.\n"
+      "min-max: the lowest and highest p50 of all turns. drops: refused or lost messages.\n"
       "CPU s/M: CPU seconds of leader and followers per million entries.\n",
       run.rounds(), workload.rate() > 0 ? "when the entry was due" : "the append at the leader");
   if (HasBytes(run)) {

@@ -37,14 +37,14 @@ std::map<int, double> LatencyByRound(const std::vector<Measurement>& measurement
   return medians;
 }
 
-std::string VerdictOf(const std::vector<Measurement>& measurements, const Workload& workload,
-                      const Workload& reference) {
+std::vector<double> RatiosByRound(const std::vector<Measurement>& measurements,
+                                  const Workload& workload, const Workload& reference) {
   std::map<int, double> theirs = LatencyByRound(measurements, reference);
   std::vector<double> ratios;
   for (const auto& [round, ours] : LatencyByRound(measurements, workload)) {
     if (theirs[round] > 0) ratios.push_back(ours / theirs[round]);
   }
-  return ratios.empty() ? "" : RatioOf(ratios).Format();
+  return ratios;
 }
 
 // Returns Summary::limited_by.
@@ -70,12 +70,13 @@ void AddRatios(const std::vector<Measurement>& measurements, std::vector<Summary
   for (const Summary& reference : *summaries) {
     if (reference.workload().contestant() != name) continue;
     const std::string key = KeyWithoutContestant(reference.workload());
-    const double p50_us = reference.median().p50_us();
     for (Summary& summary : *summaries) {
-      if (p50_us <= 0 || KeyWithoutContestant(summary.workload()) != key) continue;
-      summary.set_p50_ratio(summary.median().p50_us() / p50_us);
-      if (&summary == &reference) continue;
-      summary.set_p50_verdict(VerdictOf(measurements, summary.workload(), reference.workload()));
+      if (KeyWithoutContestant(summary.workload()) != key) continue;
+      const auto ratios = RatiosByRound(measurements, summary.workload(), reference.workload());
+      if (ratios.empty()) continue;
+      const Ratio ratio = RatioOf(ratios);
+      summary.set_p50_ratio(ratio.median);
+      if (&summary != &reference) summary.set_p50_verdict(ratio.Format());
     }
   }
 }

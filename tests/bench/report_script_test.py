@@ -90,6 +90,10 @@ class ReportScriptTest(unittest.TestCase):
         for words in ("÷", "A ratio is", "bytes", "system calls"):
             self.check(results, words)
 
+    def test_name_of_a_workload_has_its_groups(self) -> None:
+        self.check(results_with(workload={"groups": 1000}), "depth 1, 1,000 groups")
+        self.check(results_with(workload={"groups": 1}), "1 groups", is_expected=False)
+
     def test_report_of_the_overview_has_its_verdict(self) -> None:
         verdict = "Against plain TCP, Hawser won 2 and lost 3 of 5 workloads."
         self.check(results_with(overview_verdict=[verdict]), verdict)

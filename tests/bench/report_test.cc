@@ -64,7 +64,7 @@ TEST(SummaryTest, SummaryHasMedianMinimumAndMaximumOfRounds) {
   EXPECT_DOUBLE_EQ(summaries[0].min().p50_us(), 10);
   EXPECT_DOUBLE_EQ(summaries[0].max().p50_us(), 90);
   EXPECT_DOUBLE_EQ(summaries[0].p50_ratio(), 1);
-  EXPECT_DOUBLE_EQ(summaries[1].p50_ratio(), 35.0 / 20.0);
+  EXPECT_DOUBLE_EQ(summaries[1].p50_ratio(), 30.0 / 20.0);  // The median of the rounds.
 }
 
 TEST(SummaryTest, RatioIsMissingWithoutTheReference) {
