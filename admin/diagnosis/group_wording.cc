@@ -99,8 +99,9 @@ std::string ConditionText(const GroupList& list, const Cluster& cluster) {
 }
 
 std::string NoListsText(const Cluster& cluster) {
-  return cluster.groups().has_weakest() ? "No group has a problem."
-                                        : "No node has reported a group with members.";
+  return cluster.groups().has_weakest()
+             ? "No group has a problem."
+             : "No node has reported a group with members. Version 0.4.0 reports none.";
 }
 
 std::string NodeText(const GroupList& list, const Cluster& cluster) {

@@ -20,7 +20,6 @@ namespace {
 
 constexpr absl::Duration kExpiresSoon = absl::Hours(7 * 24);
 constexpr absl::Duration kExpiresNever = absl::Hours(100 * 365 * 24);
-constexpr int64_t kBehindMs = 10000;
 constexpr double kSlowCommitMs = 50;
 // Frames arrive every 100 ms, or every 2 s from a busy peer with little credit.
 constexpr int64_t kSilentMs = 2500;

@@ -81,6 +81,7 @@ std::string SlowLeaderText(const Application& application, const std::vector<Del
 // Returns true if the figures in `behind` mean something: the distance is known, or the follower is
 // known to lack entries.
 bool HasDistance(const Behind& behind);
+inline constexpr int64_t kBehindMs = 10000;
 // Returns true if the follower is so far behind that it cannot take part in a majority.
 bool IsBehind(const Behind& behind);
 // Returns "7 entries", or "at least 7 entries".

@@ -28,16 +28,22 @@ bool AwaitsRdma(const admin::StreamList& list) {
 
 // Returns true if the node of `list` has many groups, and has not judged all of them since a member
 // has connected, or waits for the first response of a voter.
-bool AwaitsGroups(const admin::StreamList& list) {
+bool AwaitsGroups(const admin::StreamList& list, const admin::Cluster& cluster) {
   const admin::Node& node = list.node();
   if (node.replicas() <= 1) return false;
+  // A leader that judges no groups reports a follower only when that has been behind for a while.
+  const bool has_old_leader = absl::c_any_of(cluster.members(), [](const admin::Member& member) {
+    return member.report().leads() && !member.report().has_groups();
+  });
+  const int64_t wait_ms = has_old_leader ? 2 * admin::kBehindMs : node.group_summary().age_ms();
   return !node.has_group_summary() || node.group_summary().unconfirmed() > 0 ||
          absl::c_any_of(list.streams(), [&](const admin::Stream& stream) {
-           return !stream.not_member() && stream.state_age_ms() <= node.group_summary().age_ms();
+           return !stream.not_member() && stream.state_age_ms() <= wait_ms;
          });
 }
 
-std::string MemberText(const admin::Member& member, const NodeResponse& response) {
+std::string MemberText(const admin::Member& member, const NodeResponse& response,
+                       const admin::Cluster& cluster) {
   const bool found = !response.address.empty();
   std::string text =
       absl::StrCat("node ", admin::NameOf(member),
@@ -61,7 +67,7 @@ std::string MemberText(const admin::Member& member, const NodeResponse& response
   if (!slow.empty()) absl::StrAppend(&text, " (", slow, ")");
   if (admin::HasEmulatedRdma(response.list)) text += ", with emulated RDMA";
   if (AwaitsRdma(response.list)) text += ", waiting for RDMA";
-  if (AwaitsGroups(response.list)) text += ", still checking its groups";
+  if (AwaitsGroups(response.list, cluster)) text += ", still checking its groups";
   if (!member.report().version().empty()) {
     absl::StrAppend(&text, ", version ", member.report().version());
   }
@@ -170,9 +176,10 @@ bool IsComplete(const admin::Cluster& cluster, const Responses& responses) {
   for (const admin::Member& member : cluster.members()) {
     const auto response = responses.find(member.node());
     if (response == responses.end()) continue;
-    if (AwaitsRdma(response->second.list) || AwaitsGroups(response->second.list)) return false;
+    const admin::StreamList& list = response->second.list;
+    if (AwaitsRdma(list) || AwaitsGroups(list, cluster)) return false;
     if (member.non_voter()) continue;
-    for (const admin::ListedMember& other : response->second.list.node().members()) {
+    for (const admin::ListedMember& other : list.node().members()) {
       if (other.votes() && other.stock() != admin::ListedMember::STOCK_UNUSED) return false;
     }
   }
@@ -192,7 +199,7 @@ std::string ClusterText(const admin::Cluster& cluster, const Responses& response
   for (const admin::Member& member : cluster.members()) {
     members.insert(member.node());
     const auto response = responses.find(member.node());
-    text += MemberText(member, response == responses.end() ? not_asked : response->second);
+    text += MemberText(member, response == responses.end() ? not_asked : response->second, cluster);
   }
   if (cluster.voters() == 0) return text;
   for (const auto& [node, response] : responses) {

@@ -250,6 +250,26 @@ TEST(ClusterTextTest, StreamThatAwaitsRdmaFailsOnlyTheStrictCheck) {
   EXPECT_TRUE(absl::EndsWith(ClusterText(cluster, all), ", waiting for RDMA, version 1.2.3\n"));
 }
 
+TEST(ClusterTextTest, StrictCheckGivesALeaderWithoutListsTimeToReportANewFollower) {
+  Responses all = ThreeNodes(0);
+  for (const uint64_t node : {1, 2, 3}) SetVoters(node, {1, 2, 3}, &all);
+  all[1].list.mutable_node()->set_leads(true);
+  all[3].list.mutable_node()->set_replicas(8);
+  all[3].list.mutable_node()->mutable_group_summary()->set_age_ms(100);
+  const auto waits_after = [&](int64_t age_ms) {
+    for (admin::Stream& stream : *all[3].list.mutable_streams()) stream.set_state_age_ms(age_ms);
+    const admin::Cluster cluster = JudgeCluster(1, all, kNow);
+    return !IsComplete(cluster, all) &&
+           absl::StrContains(ClusterText(cluster, all), "still checking its groups");
+  };
+  EXPECT_TRUE(waits_after(12000));
+  EXPECT_FALSE(waits_after(21000));
+  all[1].list.mutable_node()->set_replicas(8);
+  all[1].list.mutable_node()->mutable_group_summary()->set_age_ms(100);
+  for (admin::Stream& stream : *all[1].list.mutable_streams()) stream.set_state_age_ms(12000);
+  EXPECT_FALSE(waits_after(12000));
+}
+
 TEST(ClusterTextTest, LeaderIsKnownBeforeItsReportHasArrived) {
   Responses responses = ThreeNodes(0);
   responses[2].list.mutable_node()->set_leads(true);
