@@ -262,7 +262,7 @@ class Transport {
   // Sends a MsgSnap without data, and its data as `content`. RaftHandler::OnSnapshot of `node`
   // handles it.
   //
-  // `node` receives one snapshot at a time for each group and message.to. While it has one, it
+  // `node` receives one snapshot at a time for each group and message.to. While one arrives, it
   // refuses a snapshot with a lower term. Otherwise the earlier transfer fails. If
   // the new snapshot is the same, it continues where the earlier one has ended
   // (RaftHandler::OnSnapshotResumed). Two snapshots are the same if all fields of their messages

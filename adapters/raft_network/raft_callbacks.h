@@ -63,7 +63,7 @@ struct RaftCallbacks {
   // Gets each MsgSnap in place of `step`. `path` is the new file or directory, which is complete
   // and synchronized, or is empty. Call `done` on any thread: with OkStatus when the snapshot is
   // installed, or with an error if the Raft ignores it. The error removes what is still at `path`,
-  // and so does destroying `done` without a call.
+  // and so does destroying `done` without a call. The replica's next snapshot waits for either.
   // Without this function, a snapshot counts as installed when Deliver is called again.
   std::function<void(Message snap, std::string path, ContentWriter::Done done)> step_snapshot =
       nullptr;

@@ -8,6 +8,8 @@
 #include <utility>
 #include <vector>
 
+#include "absl/algorithm/container.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "adapters/raft_network/raft_groups.h"
 #include "tests/integration/groups_recorder.h"
@@ -144,6 +146,37 @@ TEST_F(RaftSnapshotsTest, ThreadThatHangsBlocksNoSnapshotOfAnotherAndGetsItsOwnL
   EXPECT_EQ(follower_.messages.size(), 1u);
   ASSERT_TRUE(Await([&] { return leader_.results.size() > kHungGroups; }));
   EXPECT_EQ(leader_.results, std::vector<bool>(kHungGroups + 1, true));
+}
+
+// Otherwise, a program with one variable for the path could install the files of the second
+// snapshot, which its Raft ignores, under the index of the first.
+TEST_F(RaftSnapshotsTest, NextSnapshotWaitsUntilDoneIsCalledOrDropped) {
+  Begin();
+  ASSERT_TRUE(AwaitFiles());
+  for (const bool drops : {false, true}) {
+    const std::string first = path_;
+    const size_t steps = follower_.messages.size();
+    const uint64_t index = --snapshot_.snapshot.metadata.index;
+    a_->network.Send(kShard, snapshot_);
+    const auto is_other = [&](const std::string& name) {
+      return name != first && absl::StartsWith(name, "hawser-snapshot-");
+    };
+    ASSERT_TRUE(Await([&] { return absl::c_any_of(target_.Names(), is_other); }));
+    for (size_t beats = 1; beats <= 20; ++beats) {
+      a_->network.Send(kShard, Plain(MessageType::kHeartbeat, 1, 2));
+      ASSERT_TRUE(Await([&] { return follower_.messages.size() >= steps + beats; }));
+    }
+    ASSERT_EQ(path_, first);
+    ContentWriter::Done done = std::exchange(done_, nullptr);
+    if (drops) {
+      done = nullptr;
+    } else {
+      std::move(done)(absl::AbortedError("the log is ahead"));
+    }
+    ASSERT_TRUE(AwaitFiles());
+    EXPECT_EQ(follower_.messages.back().snapshot.metadata.index, index);
+    EXPECT_TRUE(Await([&] { return target_.Names().size() == 1; }));
+  }
 }
 
 TEST_F(RaftSnapshotsTest, FileThatTheRaftIgnoresIsRemoved) {

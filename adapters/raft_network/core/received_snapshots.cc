@@ -155,8 +155,10 @@ absl::StatusOr<std::unique_ptr<ContentWriter>> ReceivedSnapshots::Receive(
                        std::string path, ContentWriter::Done done) {
     const auto complete =
         std::make_shared<CompleteSnapshot>(snapshot, std::move(path), std::move(done));
+    const SharedReplica shared =
+        weak.lock();  // Its end can destroy a `done`, which takes the lock.
     MutexLock lock(&gate->mu);
-    if (gate->owner != nullptr) gate->owner->OnComplete(weak.lock(), complete);
+    if (gate->owner != nullptr) gate->owner->OnComplete(shared, complete);
   };
   if (head->files != SnapshotHead::Files::kNone) {
     auto* const write =
@@ -180,25 +182,55 @@ void ReceivedSnapshots::OnResumed(NodeId from, GroupId group, const MessageView&
 
 void ReceivedSnapshots::OnComplete(const SharedReplica& shared,
                                    const std::shared_ptr<CompleteSnapshot>& complete) {
-  Replica* const replica = shared.get();
-  const int thread = replica == nullptr ? kNoThread : replica->thread();
-  if (thread == kNoThread) return;
+  if (shared == nullptr || shared->thread() == kNoThread) return;
   // Fails an older snapshot that has waited, outside of the lock.
-  replica->WithSnapshots(
+  shared->WithSnapshots(
       [&](SnapshotState& state) { return std::exchange(state.complete, complete); });
-  inboxes_->Post(replica, [this, replica, weak = std::weak_ptr(complete),
-                           untaken = untaken_[thread]] {
+  PostStep(shared, complete);
+}
+
+void ReceivedSnapshots::PostStep(const SharedReplica& shared,
+                                 const std::shared_ptr<CompleteSnapshot>& complete) {
+  const int thread = shared->thread();
+  if (thread == kNoThread) return;
+  inboxes_->Post(shared.get(), [this, weak_replica = std::weak_ptr(shared),
+                                weak = std::weak_ptr(complete), untaken = untaken_[thread]] {
+    const SharedReplica replica = weak_replica.lock();
     const std::shared_ptr<CompleteSnapshot> waiting = weak.lock();
-    const bool is_latest = waiting != nullptr && replica->WithSnapshots([&](SnapshotState& state) {
-      if (state.complete != waiting) return false;
+    if (replica == nullptr || waiting == nullptr) return;
+    const bool is_due = replica->WithSnapshots([&](SnapshotState& state) {
+      if (state.complete != waiting || state.is_installing) return false;
       state.complete = nullptr;
       return true;
     });
-    if (is_latest) Step(replica, waiting.get());
+    if (is_due) Step(replica, waiting.get());
   });
 }
 
-void ReceivedSnapshots::Step(Replica* replica, CompleteSnapshot* complete) {
+// A Raft that has one snapshot for its next Ready can ignore a second one. A program that kept only
+// the later path would install those files under the index of the first.
+ContentWriter::Done ReceivedSnapshots::HoldBackNext(const SharedReplica& shared,
+                                                    ContentWriter::Done done) {
+  shared->WithSnapshots([](SnapshotState& state) { return state.is_installing = true; });
+  std::shared_ptr<void> turn(nullptr, [gate = gate_, weak = std::weak_ptr(shared)](void*) {
+    const SharedReplica replica = weak.lock();
+    if (replica == nullptr) return;
+    const auto next = replica->WithSnapshots([](SnapshotState& state) {
+      state.is_installing = false;
+      return state.complete;
+    });
+    if (next == nullptr) return;
+    MutexLock lock(&gate->mu);
+    if (gate->owner != nullptr) gate->owner->PostStep(replica, next);
+  });
+  return [done = std::move(done), turn = std::move(turn)](absl::Status status) mutable {
+    std::move(done)(std::move(status));
+    turn.reset();
+  };
+}
+
+void ReceivedSnapshots::Step(const SharedReplica& shared, CompleteSnapshot* complete) {
+  Replica* const replica = shared.get();
   IncomingSnapshot& snapshot = *complete->snapshot;
   ContentWriter::Done done = std::exchange(complete->done, nullptr);
   if (!snapshot.message->Complete(snapshot.metadata)) {
@@ -208,6 +240,7 @@ void ReceivedSnapshots::Step(Replica* replica, CompleteSnapshot* complete) {
     return std::move(done)(absl::FailedPreconditionError("the sender has left the group"));
   }
   const int thread = replica->thread();
+  if (replica->callbacks().has_step_snapshot) done = HoldBackNext(shared, std::move(done));
   snapshot.message->Step(replica->raft(), std::move(complete->path), &done);
   if (done) {
     // The Raft installs the snapshot with its next Ready, and then calls Deliver again.

@@ -46,8 +46,12 @@ class ReceivedSnapshots final : public SnapshotGate {
   absl::StatusOr<std::unique_ptr<ContentWriter>> Receive(const SharedReplica& replica, NodeId from,
                                                          MessageView view);
   void OnComplete(const SharedReplica& replica, const std::shared_ptr<CompleteSnapshot>& complete);
+  // Lets the replica's thread step `complete`, unless it is replaced or held back by then.
+  void PostStep(const SharedReplica& replica, const std::shared_ptr<CompleteSnapshot>& complete);
+  // Holds back the replica's next snapshot until the result is called or destroyed.
+  ContentWriter::Done HoldBackNext(const SharedReplica& replica, ContentWriter::Done done);
   // Runs on the replica's thread.
-  void Step(Replica* replica, CompleteSnapshot* complete);
+  void Step(const SharedReplica& replica, CompleteSnapshot* complete);
 
   Context* const context_;
   Inboxes* const inboxes_;

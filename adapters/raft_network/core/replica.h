@@ -48,6 +48,7 @@ struct SnapshotState {
   // The latest snapshot for each replica, until its result is reported.
   std::map<uint64_t, std::shared_ptr<std::atomic<CallId>>> sent;
   std::shared_ptr<CompleteSnapshot> complete;  // Waits for the thread. Only the latest one does.
+  bool is_installing = false;                  // True while the application has a `done`.
 };
 
 // The leader that the transport watches. Belongs to the thread of the replica.
