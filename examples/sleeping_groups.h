@@ -68,8 +68,10 @@ class SleepingGroups {
       report(peer);
     };
     // A node can restart between two pulses. Its replicas then know no leader.
-    callbacks.report_reachable = [this, group, raft](uint64_t peer) {
+    callbacks.report_reachable = [this, group, raft,
+                                  report = callbacks.report_reachable](uint64_t peer) {
       if (raft->Leader() == self_ || raft->Leader() == peer) Wake(group);
+      if (report) report(peer);
     };
     const absl::Status status = network_->AddGroup(group, thread_, std::move(callbacks));
     if (!status.ok()) return status;

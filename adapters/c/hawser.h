@@ -427,7 +427,8 @@ void hawser_set_removed(hawser_node* node, const uint64_t* nodes, size_t count);
 int64_t hawser_send(hawser_node* node, void* records, size_t bytes);
 
 /* Starts a transfer whose content is read from `fd`, which is a file, a pipe or a socket, and is
- * closed in any case. `record` is a HAWSER_CALL, or a HAWSER_MESSAGE with a MsgSnap.
+ * closed in any case. `record` is a HAWSER_CALL, or a HAWSER_MESSAGE with a MsgSnap. A failure
+ * closes `fd` early, so the program that writes to a pipe or socket must ignore SIGPIPE.
  * The end of `fd` proves nothing: the receiver gets the content as complete only after
  * hawser_finish_content. A file must not change until the transfer has ended: if its size or its
  * time of modification changes, the transfer fails.
