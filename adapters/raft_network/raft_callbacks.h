@@ -48,7 +48,8 @@ struct RaftCallbacks {
   // transport when this function runs, and runs no other one afterwards.
   std::function<void()> on_removed;
   // For a RaftNetwork whose Raft has an event loop: must make its thread call Deliver, and not
-  // block. Runs on any thread, until the network is destroyed.
+  // block. Runs on any thread, also inside Send or a snapshot's `done`, until the network is
+  // destroyed.
   std::function<void()> wake = nullptr;
 
   // The id of this replica, for RaftGroups with Settings::node_of. Otherwise, it is the node's id.

@@ -197,14 +197,25 @@ void ReceivedSnapshots::PostStep(const SharedReplica& shared,
                                 weak = std::weak_ptr(complete), untaken = untaken_[thread]] {
     const SharedReplica replica = weak_replica.lock();
     const std::shared_ptr<CompleteSnapshot> waiting = weak.lock();
-    if (replica == nullptr || waiting == nullptr) return;
-    const bool is_due = replica->WithSnapshots([&](SnapshotState& state) {
-      if (state.complete != waiting || state.is_installing) return false;
-      state.complete = nullptr;
-      return true;
-    });
-    if (is_due) Step(replica, waiting.get());
+    if (replica != nullptr && waiting != nullptr) StepIfDue(replica, waiting);
   });
+}
+
+void ReceivedSnapshots::StepIfDue(const SharedReplica& replica,
+                                  const std::shared_ptr<CompleteSnapshot>& complete) {
+  bool is_held = false;
+  const bool is_due = replica->WithSnapshots([&](SnapshotState& state) {
+    is_held = state.is_installing;
+    if (state.complete != complete || is_held) return false;
+    state.complete = nullptr;
+    return true;
+  });
+  if (is_due) return Step(replica, complete.get());
+  if (!is_held) return;
+  context_->warnings.Repeat(
+      "held snapshot",
+      absl::StrCat("a snapshot for ", MemberName(replica->group(), complete->snapshot->numbers.to),
+                   " waits until the program calls `done` of the last one"));
 }
 
 // A Raft that has one snapshot for its next Ready can ignore a second one. A program that kept only

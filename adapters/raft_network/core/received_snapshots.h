@@ -50,7 +50,8 @@ class ReceivedSnapshots final : public SnapshotGate {
   void PostStep(const SharedReplica& replica, const std::shared_ptr<CompleteSnapshot>& complete);
   // Holds back the replica's next snapshot until the result is called or destroyed.
   ContentWriter::Done HoldBackNext(const SharedReplica& replica, ContentWriter::Done done);
-  // Runs on the replica's thread.
+  // These run on the replica's thread.
+  void StepIfDue(const SharedReplica& replica, const std::shared_ptr<CompleteSnapshot>& complete);
   void Step(const SharedReplica& replica, CompleteSnapshot* complete);
 
   Context* const context_;
