@@ -26,20 +26,26 @@ bool AwaitsRdma(const admin::StreamList& list) {
   });
 }
 
-// Returns true if the node of `list` has many groups, and has not judged all of them since a member
-// has connected, or waits for the first response of a voter.
+bool HasNewStream(const admin::StreamList& list, int64_t age_ms_max) {
+  return absl::c_any_of(list.streams(), [&](const admin::Stream& stream) {
+    return !stream.not_member() && stream.state_age_ms() <= age_ms_max;
+  });
+}
+
+// Returns true if the node of `list` has many groups, which were not all judged since a member has
+// connected, or waits for the first response of a voter.
 bool AwaitsGroups(const admin::StreamList& list, const admin::Cluster& cluster) {
   const admin::Node& node = list.node();
-  if (node.replicas() <= 1) return false;
   // A leader that judges no groups reports a follower only when that has been behind for a while.
-  const bool has_old_leader = absl::c_any_of(cluster.members(), [](const admin::Member& member) {
-    return member.report().leads() && !member.report().has_groups();
+  const bool has_old_leader = absl::c_any_of(cluster.members(), [&](const admin::Member& member) {
+    const admin::NodeReport& report = member.report();
+    return report.leads() && !report.has_groups() &&
+           (node.replicas() > 1 || report.leaders_size() > 1 || report.leads_other_groups());
   });
-  const int64_t wait_ms = has_old_leader ? 2 * admin::kBehindMs : node.group_summary().age_ms();
+  if (has_old_leader && HasNewStream(list, 2 * admin::kBehindMs)) return true;
+  if (node.replicas() <= 1) return false;
   return !node.has_group_summary() || node.group_summary().unconfirmed() > 0 ||
-         absl::c_any_of(list.streams(), [&](const admin::Stream& stream) {
-           return !stream.not_member() && stream.state_age_ms() <= wait_ms;
-         });
+         HasNewStream(list, node.group_summary().age_ms());
 }
 
 std::string MemberText(const admin::Member& member, const NodeResponse& response,

@@ -270,6 +270,16 @@ TEST(ClusterTextTest, StrictCheckGivesALeaderWithoutListsTimeToReportANewFollowe
   EXPECT_FALSE(waits_after(12000));
 }
 
+TEST(ClusterTextTest, StrictCheckWaitsForThatLeaderAlsoIfNoNodeReportsItsReplicas) {
+  Responses all = ThreeNodes(0);
+  for (const uint64_t node : {1, 2, 3}) SetVoters(node, {1, 2, 3}, &all);
+  all[1].list.mutable_node()->set_leads(true);
+  const auto text = [&] { return ClusterText(JudgeCluster(1, all, kNow), all); };
+  EXPECT_FALSE(absl::StrContains(text(), "still checking its groups"));
+  all[1].list.mutable_node()->set_leads_other_groups(true);
+  EXPECT_TRUE(absl::StrContains(text(), "still checking its groups"));
+}
+
 TEST(ClusterTextTest, LeaderIsKnownBeforeItsReportHasArrived) {
   Responses responses = ThreeNodes(0);
   responses[2].list.mutable_node()->set_leads(true);
