@@ -155,8 +155,8 @@ absl::StatusOr<std::unique_ptr<ContentWriter>> ReceivedSnapshots::Receive(
                        std::string path, ContentWriter::Done done) {
     const auto complete =
         std::make_shared<CompleteSnapshot>(snapshot, std::move(path), std::move(done));
-    const SharedReplica shared =
-        weak.lock();  // Its end can destroy a `done`, which takes the lock.
+    // Outlives the lock, because destroying a replica can destroy a `done`, which locks the gate.
+    const SharedReplica shared = weak.lock();
     MutexLock lock(&gate->mu);
     if (gate->owner != nullptr) gate->owner->OnComplete(shared, complete);
   };
